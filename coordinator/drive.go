@@ -122,7 +122,7 @@ func (c *instance) reset() {
 }
 
 // TakeOn is Take on an event loop, for an answer that is valid during the call.
-func (n *Coordinators) TakeOn(loop any, a *engine.SagaResponse) {
+func (n *Coordinators) HandleResponseOn(loop any, a *engine.SagaResponse) {
 	n.mu.Lock()
 	c := n.live[a.Saga]
 	here := c != nil && c.driver != nil && c.driver.IsLoop(loop)

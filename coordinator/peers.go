@@ -201,7 +201,7 @@ func (n *Coordinators) orphanRequest(a *engine.SagaResponse) *engine.SagaRequest
 
 // Await registers the waiter of a blocked call, so that shards of other nodes can reach it,
 // until RemoveWaiter.
-func (n *Coordinators) Await(w *engine.Waiter) {
+func (n *Coordinators) RegisterWaiter(w *engine.Waiter) {
 	n.mu.Lock()
 	n.waiters[w.Saga] = w
 	n.mu.Unlock()

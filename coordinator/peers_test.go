@@ -243,7 +243,7 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 				handed = append(handed, fmt.Sprint(db, string(key), position))
 			},
 		}
-		r.sagas.Await(w)
+		r.sagas.RegisterWaiter(w)
 		if removed {
 			r.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(r.nameAt(there)), []byte(r.nameAt(here))})
 			want := fmt.Sprintf("remove waiter of %s in db 3 for saga %d at shard 1 of node 2", r.nameAt(there), id)
@@ -279,7 +279,7 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 		e.KS.Key(&k, 2, []byte(name))
 		e.Wait(&k, w)
 	})
-	r.sagas.Await(w)
+	r.sagas.RegisterWaiter(w)
 	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(name), []byte(far)})
 	r.single("GET", name) // is after what was told before
 	r.on(here, func(e *engine.Engine) {

@@ -16,11 +16,11 @@ import (
 )
 
 // maxBinds is how many addresses a node listens on at most, as in Redis.
-const maxBinds = 16
+const maxBindAddresses = 16
 
 // Binds returns the addresses that Config.Bind names, at least one. They are separated by spaces or commas; "*" and "::*" are
 // all of IPv4 and of IPv6. One that begins with "-" is left out if the machine does not have it, any other is an error then.
-func Binds(bind string) (hosts []string, err error) {
+func BindAddresses(bind string) (hosts []string, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(bind, ",", " ")) {
 		host, optional := strings.CutPrefix(word, "-")
 		host = cmp.Or(map[string]string{"*": "0.0.0.0", "::*": "::"}[host], host)
@@ -30,14 +30,14 @@ func Binds(bind string) (hosts []string, err error) {
 			hosts = append(hosts, host)
 		}
 	}
-	if len(hosts) == 0 || len(hosts) > maxBinds {
-		return nil, fmt.Errorf("--bind %q: give 1 to %d addresses of this machine, or 0.0.0.0 for all", bind, maxBinds)
+	if len(hosts) == 0 || len(hosts) > maxBindAddresses {
+		return nil, fmt.Errorf("--bind %q: give 1 to %d addresses of this machine, or 0.0.0.0 for all", bind, maxBindAddresses)
 	}
 	return hosts, nil
 }
 
 // network returns what net.Listen takes for an address that is not to stand for those of the other version of IP too.
-func network(host string) string {
+func tcpNetwork(host string) string {
 	switch ip := net.ParseIP(host); {
 	case ip == nil:
 		return "tcp"
@@ -48,7 +48,7 @@ func network(host string) string {
 }
 
 func checkBind(host string) error {
-	l, err := net.Listen(network(host), net.JoinHostPort(host, "0"))
+	l, err := net.Listen(tcpNetwork(host), net.JoinHostPort(host, "0"))
 	var unknown *net.DNSError
 	switch {
 	case errors.As(err, &unknown):
@@ -66,24 +66,24 @@ func checkBind(host string) error {
 const portsToTry = 100
 
 // listenTCP listens on the same port at all hosts. Port 0 is any that is free. flag names the port in errors.
-func listenTCP(hosts []string, flag string, port int, orNext bool) (all []net.Listener, err error) {
+func listenTCP(hosts []string, flag string, port int, tryNext bool) (all []net.Listener, err error) {
 	for try := range portsToTry {
-		at := port
+		candidate := port
 		if port != 0 {
-			at += try
+			candidate += try
 		}
-		if all, err = listenAll(hosts, at); err == nil {
+		if all, err = listenAll(hosts, candidate); err == nil {
 			return all, nil
-		} else if port != 0 && !orNext {
+		} else if port != 0 && !tryNext {
 			break
 		}
 	}
-	otherwise := map[string]string{"port": ", or leave --port out for the next that is free"}
+	hints := map[string]string{"port": ", or leave --port out for the next that is free"}
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE) && orNext:
+	case errors.Is(err, syscall.EADDRINUSE) && tryNext:
 		return nil, fmt.Errorf("ports %d to %d are taken: give another one with --%s", port, port+portsToTry-1, flag)
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("--%s %d: this port is taken: give another one%s", flag, port, otherwise[flag])
+		return nil, fmt.Errorf("--%s %d: this port is taken: give another one%s", flag, port, hints[flag])
 	case errors.Is(err, syscall.EACCES):
 		return nil, fmt.Errorf("--%s %d: the system does not let this user listen there: give one above 1023", flag, port)
 	}
@@ -92,14 +92,14 @@ func listenTCP(hosts []string, flag string, port int, orNext bool) (all []net.Li
 
 func listenAll(hosts []string, port int) (all []net.Listener, err error) {
 	for _, host := range hosts {
-		kind := network(host)
+		kind := tcpNetwork(host)
 		if len(hosts) == 1 {
 			kind = "tcp" // 0.0.0.0 alone is all addresses of the machine
 		}
 		l, err := net.Listen(kind, net.JoinHostPort(host, strconv.Itoa(port)))
 		if err != nil {
-			for _, made := range all {
-				made.Close()
+			for _, opened := range all {
+				opened.Close()
 			}
 			return nil, err
 		}

@@ -122,8 +122,8 @@ func TestConsumersWaitAtAllNodes(t *testing.T) {
 		select {
 		case n := <-got:
 			times[n]++
-		case why := <-ended:
-			t.Fatal(why)
+		case reason := <-ended:
+			t.Fatal(reason)
 		}
 	}
 	if len(times) != entries {
@@ -139,8 +139,8 @@ func TestConsumersWaitAtAllNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range consumers {
-		if why, want := <-ended, "NOGROUP the consumer group this client was blocked on no longer exists"; why != want {
-			t.Errorf("%s, want %s", why, want)
+		if reason, want := <-ended, "NOGROUP the consumer group this client was blocked on no longer exists"; reason != want {
+			t.Errorf("%s, want %s", reason, want)
 		}
 	}
 }

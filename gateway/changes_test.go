@@ -92,12 +92,12 @@ func TestGate(t *testing.T) {
 				t.Run(name, func(t *testing.T) {
 					const tries = 10 // where a shard is busy, replies may wait for more than they have to
 					for try := 1; ; try++ {
-						got := gated(t, nodes, node, keysOf(c.change), keysOf(c.look), c.waits, keysOf(c.want))
-						if strings.HasSuffix(got, keysOf(c.want)) {
+						got := gated(t, nodes, node, nodeKeyCount(c.change), nodeKeyCount(c.look), c.waits, nodeKeyCount(c.want))
+						if strings.HasSuffix(got, nodeKeyCount(c.want)) {
 							return
 						}
 						if c.waits || try == tries {
-							t.Fatalf("got %q, want %q", got, keysOf(c.want))
+							t.Fatalf("got %q, want %q", got, nodeKeyCount(c.want))
 						}
 					}
 				})
@@ -107,7 +107,7 @@ func TestGate(t *testing.T) {
 }
 
 // keysOf puts keys in the place of k, other and far that are where those are to be.
-func keysOf(commands string) string {
+func nodeKeyCount(commands string) string {
 	return strings.NewReplacer("other", "{k}2", "far", "{a}1").Replace(commands)
 }
 
@@ -199,11 +199,11 @@ func TestLogIsTheData(t *testing.T) {
 		})
 		defer r.Close()
 	}
-	var load sync.WaitGroup
+	var commandCount sync.WaitGroup
 	for i := range 8 {
-		load.Go(func() { writeAnything(t.Context(), clients[i%len(clients)], rand.New(rand.NewPCG(1, uint64(i)))) })
+		commandCount.Go(func() { writeAnything(t.Context(), clients[i%len(clients)], rand.New(rand.NewPCG(1, uint64(i)))) })
 	}
-	load.Wait()
+	commandCount.Wait()
 	sagasEnd(t, nodes)
 	for i, g := range nodes {
 		g.Log().Flush()

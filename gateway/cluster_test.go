@@ -42,17 +42,17 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*gateway.Gatewa
 		clients = append(clients, c)
 		d.Members = append(d.Members, directory.Member{
 			Number: directory.MemberNumber(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
-			ClientPort: g.Addr().Port, Endpoints: directory.Endpoints{ClusterModePort: g.SlotsAddr().Port}, PeerPort: port, Incarnation: uint64(i + 1),
+			ClientPort: g.Addr().Port, Endpoints: directory.Endpoints{ClusterModePort: g.ClusterModeAddr().Port}, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
 	for i, g := range nodes {
 		mine := *d
 		mine.Self = directory.MemberNumber(i + 1)
-		g.Follow(&mine)
+		g.ApplyTopology(&mine)
 	}
 	for _, g := range nodes {
 		for _, m := range d.Members {
-			for deadline := time.Now().Add(10 * time.Second); !g.Joined(m.Number); time.Sleep(time.Millisecond) {
+			for deadline := time.Now().Add(10 * time.Second); !g.Connected(m.Number); time.Sleep(time.Millisecond) {
 				if time.Now().After(deadline) {
 					t.Fatalf("no stream to node %d", m.Number)
 				}

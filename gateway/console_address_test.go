@@ -16,9 +16,9 @@ func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range configs {
-		configs[i].Console = gateway.ConsoleConfig{Port: ports[i], Given: true}
+		configs[i].Console = gateway.ConsoleConfig{Port: ports[i], Explicit: true}
 	}
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	for _, g := range nodes {
 		t.Cleanup(g.Stop)
 	}

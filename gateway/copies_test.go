@@ -162,7 +162,7 @@ func TestDeposedHearsFirst(t *testing.T) {
 	for i := range d.Assignments {
 		d.Assignments[i].Primary = heir.Node.Env.Topology.Load().Self
 	}
-	owner.Follow(&d)
+	owner.ApplyTopology(&d)
 	for _, h := range owner.Node.Env.Shards {
 		h.Call(func(*engine.Engine) {})
 	}

@@ -29,7 +29,7 @@ func TestCopiesAreFreed(t *testing.T) {
 	for i := range configs {
 		configs[i].Cluster.ReplicationFactor = 2
 	}
-	_, clients := together(t, configs)
+	_, clients := maxIdleChunks(t, configs)
 	const much = 1 << 20
 	for batch := range 60 { // far more keys a shard than one record frees
 		words := []any{"MSET"}

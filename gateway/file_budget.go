@@ -17,10 +17,10 @@ const (
 	diskFiles = 64
 	// likelyPeers is for how many other nodes files are kept free, and peerFiles is how many each takes beside its
 	// streams: for messages, gossip and replication, both ways.
-	likelyPeers = 16
-	peerFiles   = 8
+	expectedPeers = 16
+	peerFiles     = 8
 	// The console and TLS handshakes each get 1/listenerPart of the process's limit, within these bounds.
-	listenerPart          = 16
+	listenerFileDivisor   = 16
 	minListenerConns      = 8
 	maxConsoleConnections = 512
 )
@@ -39,14 +39,14 @@ func (g *Gateway) planFileBudget(cfg *Config, loops int) fileBudget {
 		b.node += diskFiles
 	}
 	if cfg.Cluster != nil { // each event loop has a stream to each other node, and that node's loops to this one
-		b.node += likelyPeers * (2*loops + peerFiles)
+		b.node += expectedPeers * (2*loops + peerFiles)
 		b.node += 3 * auth.MaxPending() // unauthenticated connections to the gossip, actor and peer ports
 	}
-	share := max(openFiles(0)/listenerPart, minListenerConns)
+	share := max(openFileLimit(0)/listenerFileDivisor, minListenerConns)
 	if cfg.Console.Port != 0 {
 		b.console = int(min(share, maxConsoleConnections))
 	}
-	if g.at.TLSPort != 0 || g.at.SlotsTLS {
+	if g.listeners.TLSPort != 0 || g.listeners.ClusterModeTLS {
 		b.handshakes = int(min(share, netloop.MaxHandshakes))
 	}
 	return b

@@ -13,22 +13,22 @@ import (
 )
 
 // SwapFunctions implements session.Functions.
-func (m *member) SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error) {
-	switch _, err := m.Propose(ctx, catalog.NewFunctionSwap(was.Version, rand.Uint64(), encodeLibraries(was, next))); {
+func (m *member) SwapFunctions(ctx context.Context, prev, next *script.Functions) (swapped bool, err error) {
+	switch _, err := m.Propose(ctx, catalog.NewFunctionSwap(prev.Version, rand.Uint64(), encodeLibraries(prev, next))); {
 	case errors.Is(err, catalog.StaleEpoch):
 		return false, nil
 	case err != nil:
 		return false, err
 	}
-	m.g.Node.Env.Scripts.SetFunctions(was.Version+1, next) // this node's replica may be behind
+	m.g.Node.Env.Scripts.SetFunctions(prev.Version+1, next) // this node's replica may be behind
 	return true, nil
 }
 
 // encodeLibraries returns those of next. Of those that have not changed it gives only the names.
-func encodeLibraries(was, next *script.Functions) (all []*troupev1.CatalogLibrary) {
+func encodeLibraries(prev, next *script.Functions) (all []*troupev1.CatalogLibrary) {
 	for _, l := range next.Libraries {
 		e := &troupev1.CatalogLibrary{Name: []byte(l.Name)}
-		if all = append(all, e); was.Matching(l.Name, l.Code) != nil {
+		if all = append(all, e); prev.Matching(l.Name, l.Code) != nil {
 			continue
 		}
 		e.Code = []byte(l.Code)
@@ -44,16 +44,16 @@ func encodeLibraries(was, next *script.Functions) (all []*troupev1.CatalogLibrar
 }
 
 // adoptFunctions gives the node the catalog's libraries. It compiles nothing, as the node's lease waits for it.
-func (m *member) adoptFunctions(e *catalog.Functions) {
+func (m *member) applyFunctions(e *catalog.Functions) {
 	scripts := m.g.Node.Env.Scripts
-	was := scripts.Functions()
-	if e.GetVersion() <= was.Version {
+	prev := scripts.Functions()
+	if e.GetVersion() <= prev.Version {
 		return
 	}
 	libraries := make([]*script.Library, len(e.GetLibraries()))
 	for i, l := range e.GetLibraries() {
 		name, code := string(l.GetName()), string(l.GetCode())
-		if libraries[i] = was.Matching(name, code); libraries[i] == nil {
+		if libraries[i] = prev.Matching(name, code); libraries[i] == nil {
 			libraries[i] = script.NewLibrary(name, code, decodeFunctions(l.GetFunctions()))
 		}
 	}
@@ -77,36 +77,36 @@ func decodeFunctions(all []*troupev1.CatalogFunction) []script.Function {
 }
 
 // readFunctions checks the libraries of the file that was read, before any of its keys are kept.
-func (k *keeper) readFunctions(forCatalog bool) (err error) {
-	k.functions, err = k.g.Node.Env.Scripts.ReadLibraries(k.read.Libraries)
-	if err == nil && forCatalog && !catalog.LibrariesFit(encodeLibraries(&script.Functions{}, k.functions)) {
+func (rm *rdbManager) readFunctions(forCatalog bool) (err error) {
+	rm.functions, err = rm.g.Node.Env.Scripts.ReadLibraries(rm.content.Libraries)
+	if err == nil && forCatalog && !catalog.LibrariesFit(encodeLibraries(&script.Functions{}, rm.functions)) {
 		err = fmt.Errorf("its libraries of functions have more than %d KiB", catalog.MaxLibraryBytes>>10)
 	}
 	if err != nil {
-		k.read.Close()
-		k.read = nil
+		rm.content.Close()
+		rm.content = nil
 	}
 	return err
 }
 
 // bringFunctions makes the libraries of the file the cluster's, if the node begins with one. Where each change is kept on the
 // disk, libraries that the catalog has are newer, and stay.
-func (k *keeper) bringFunctions(ctx context.Context) error {
-	scripts, m := k.g.Node.Env.Scripts, k.g.member
-	if k.functions == nil {
+func (rm *rdbManager) publishFunctions(ctx context.Context) error {
+	scripts, m := rm.g.Node.Env.Scripts, rm.g.member
+	if rm.functions == nil {
 		return nil
 	}
 	if m != nil {
-		m.adoptFunctions(m.Cluster.Functions())
+		m.applyFunctions(m.Cluster.Functions())
 	}
-	switch was := scripts.Functions(); {
-	case was.Len()+k.functions.Len() == 0, was.Version > 0 && k.g.storage.store != nil:
+	switch prev := scripts.Functions(); {
+	case prev.Len()+rm.functions.Len() == 0, prev.Version > 0 && rm.g.storage.store != nil:
 	case m == nil:
-		scripts.SetFunctions(was.Version+1, k.functions)
+		scripts.SetFunctions(prev.Version+1, rm.functions)
 	default:
-		swapped, err := m.SwapFunctions(ctx, was, k.functions)
+		swapped, err := m.SwapFunctions(ctx, prev, rm.functions)
 		if !swapped {
-			return fmt.Errorf("keep the libraries of functions of %s: %w", k.Path(), cmp.Or[error](err, catalog.StaleEpoch))
+			return fmt.Errorf("keep the libraries of functions of %s: %w", rm.Path(), cmp.Or[error](err, catalog.StaleEpoch))
 		}
 	}
 	return nil

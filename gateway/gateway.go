@@ -33,10 +33,10 @@ import (
 
 // Config is what a node is started with.
 type Config struct {
-	Bind      string // see Binds
-	Port      int
-	PortGiven bool // the port was asked for: never take another
-	SlotsPort int  // where it is a node of a Redis Cluster, 0: any free one
+	Bind            string // see Binds
+	Port            int
+	PortExplicit    bool // the port was asked for: never take another
+	ClusterModePort int  // where it is a node of a Redis Cluster, 0: any free one
 	// DerivedPorts lists the ports, by the names of their flags, that are derived from the client port (see
 	// DerivedPort) instead of being taken from this configuration.
 	DerivedPorts []string
@@ -47,14 +47,14 @@ type Config struct {
 	Loops          int // event loops, 0: as many as DefaultLoops says
 	Portable       bool
 	ColdKeys       int  // see coordinator.Options
-	OwnProcs       bool // see netloop.Options
-	Access
+	DedicatedProcs bool // see netloop.Options
+	ClientConfig
 	Logger *slog.Logger
 	// Say is told, in words for a person, what the node has done and how far a shutdown is, and Progress what
 	// it waits for while it starts. Both may be nil.
-	Say, Progress func(string)
-	Level         *slog.LevelVar // of Logger, for CONFIG SET loglevel; nil: it stays
-	Dump          DumpConfig
+	Notify, Progress func(string)
+	Level            *slog.LevelVar // of Logger, for CONFIG SET loglevel; nil: it stays
+	Dump             DumpConfig
 	// Streams is the listening socket for the streams of other nodes, nil: there are
 	// none, or Cluster has them.
 	PeerListener *net.TCPListener
@@ -66,12 +66,12 @@ type Config struct {
 
 // ConsoleConfig is where the node has its page for people, and what monitoring asks for. With its zero value the node raises no alerts either.
 type ConsoleConfig struct {
-	Port  int  // 0: there is none
-	Given bool // Port must be used; otherwise any free port is
+	Port     int  // 0: there is none
+	Explicit bool // Port must be used; otherwise any free port is
 }
 
 // Access is what clients may do, how much they may take, and where people look.
-type Access struct {
+type ClientConfig struct {
 	TLSOnly     bool // Port speaks TLS
 	RequirePass string
 	Users       UsersConfig
@@ -96,7 +96,7 @@ const (
 
 // DefaultConfig returns what a node is started with where nothing else is asked for.
 func DefaultConfig() Config {
-	return Config{Bind: "127.0.0.1", Port: 6379, Shards: DefaultShards, Access: Access{
+	return Config{Bind: "127.0.0.1", Port: 6379, Shards: DefaultShards, ClientConfig: ClientConfig{
 		MaxClients: 10000, EnableDebug: "no", MaxMemoryPolicy: "noeviction",
 	}}
 }
@@ -106,19 +106,19 @@ func (c *Config) Validate() error {
 	switch {
 	case c.Port < 0 || c.Port > 65535:
 		return fmt.Errorf("--port %d: a port is a number from 0 (any free one) to 65535", c.Port)
-	case c.SlotsPort < 0 || c.SlotsPort > 65535:
-		return fmt.Errorf("--slots-port %d: a port is a number from 0 (any free one) to 65535", c.SlotsPort)
+	case c.ClusterModePort < 0 || c.ClusterModePort > 65535:
+		return fmt.Errorf("--slots-port %d: a port is a number from 0 (any free one) to 65535", c.ClusterModePort)
 	case c.Shards < 1 || c.Shards > maxShards:
 		return fmt.Errorf("--shards %d: give a number from 1 to %d", c.Shards, maxShards)
 	case c.MaxClients < 1 || c.MaxClients > maxMaxClients:
 		return fmt.Errorf("--maxclients %d: give a number from 1 to %d", c.MaxClients, maxMaxClients)
 	case c.EnableDebug != "no" && c.EnableDebug != "yes" && c.EnableDebug != "local":
 		return fmt.Errorf("--enable-debug-command %s: give no, yes or local", c.EnableDebug)
-	case c.MaxMemory != "" && settings.Refusal("maxmemory", c.MaxMemory) != "":
+	case c.MaxMemory != "" && settings.Validate("maxmemory", c.MaxMemory) != "":
 		return fmt.Errorf("--maxmemory %s: give a number of bytes, such as 2gb; 0 is no limit", c.MaxMemory)
 	}
-	if why := settings.Refusal("maxmemory-policy", c.MaxMemoryPolicy); why != "" {
-		return fmt.Errorf("--maxmemory-policy %s: %s", c.MaxMemoryPolicy, why)
+	if reason := settings.Validate("maxmemory-policy", c.MaxMemoryPolicy); reason != "" {
+		return fmt.Errorf("--maxmemory-policy %s: %s", c.MaxMemoryPolicy, reason)
 	}
 	return nil
 }
@@ -139,10 +139,10 @@ func ShardsFor(nodes int) int {
 }
 
 // tickEvery is how often shards look for expired keys and memory to free.
-const tickEvery = 100 * time.Millisecond
+const tickInterval = 100 * time.Millisecond
 
 // reapEvery is after how many ticks clients are looked at that may have to go.
-const reapEvery = 10
+const ticksPerSecond = 10
 
 // Gateway is a running node.
 type Gateway struct {
@@ -150,17 +150,17 @@ type Gateway struct {
 	Server *session.Server
 
 	sagas     *coordinator.Coordinators
-	peers     *peer.Net
+	peers     *peer.Network
 	hub       *pubsub.Hub
 	driver    netloop.Driver
-	movers    *movers
+	movers    *moveManager
 	member    *member // nil: it is in no cluster
-	keeper    *keeper
+	rdb       *rdbManager
 	snapshots *snapshot.Service
-	at        listeners
+	listeners listeners
 	log       *slog.Logger
-	logLines  *figures.Lines // The recent lines of log, for the console.
-	ticks     ticks
+	logLines  *figures.LogBuffer // The recent lines of log, for the console.
+	ticks     tickState
 	files     fileBudget
 	console   *console.Console // nil: there is none
 	shutdown  *shutdown
@@ -168,9 +168,9 @@ type Gateway struct {
 }
 
 // ticks is the goroutine that sends beats, and what these have told other nodes.
-type ticks struct {
+type tickState struct {
 	stop, done chan struct{}
-	room       room
+	memory     memoryReporter
 }
 
 // Start starts a node that serves clients when it returns.
@@ -179,23 +179,23 @@ func Start(cfg Config) (*Gateway, error) { return Join(context.Background(), cfg
 // Join is Start for a node that is to be in a cluster: it is a member when Join
 // returns. ctx ends the waiting for others.
 func Join(ctx context.Context, cfg Config) (*Gateway, error) {
-	g := &Gateway{ticks: ticks{stop: make(chan struct{}), done: make(chan struct{})}}
+	g := &Gateway{ticks: tickState{stop: make(chan struct{}), done: make(chan struct{})}}
 	if cfg.Logger != nil {
-		g.logLines = figures.NewLines(cfg.Logger.Handler())
+		g.logLines = figures.NewLogBuffer(cfg.Logger.Handler())
 		cfg.Logger = slog.New(suggest.LogHandler(g.logLines, g.Target))
 	}
-	g.log, cfg.Say, cfg.Progress = cfg.Logger, g.completing(cfg.Say), g.completing(cfg.Progress)
+	g.log, cfg.Notify, cfg.Progress = cfg.Logger, g.withTarget(cfg.Notify), g.withTarget(cfg.Progress)
 	if cfg.Cluster != nil && cfg.Cluster.Witness {
 		cfg.Dump = DumpConfig{NoLog: true}
 	}
-	g.shutdown = &shutdown{g: g, say: cfg.Say, over: make(chan struct{})}
-	g.keeper = newKeeper(g, cfg)
-	if err := g.at.listen(&cfg); err != nil {
-		g.at.close()
+	g.shutdown = &shutdown{g: g, notifier: cfg.Notify, done: make(chan struct{})}
+	g.rdb = newRDBManager(g, cfg)
+	if err := g.listeners.listen(&cfg); err != nil {
+		g.listeners.close()
 		return nil, err
 	}
 	if err := g.start(ctx, &cfg); err != nil {
-		g.end()
+		g.teardown()
 		return nil, g.Target().CompleteError(err)
 	}
 	return g, nil
@@ -207,37 +207,37 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 	if err := g.prepare(cfg); err != nil {
 		return err
 	}
-	send, stopHeart, err := g.spawnHeart()
+	send, stopActor, err := g.spawnTickActor()
 	if err != nil {
 		return err
 	}
-	g.Server.Load("it looks for its cluster")
+	g.Server.SetLoading("it looks for its cluster")
 	if err := g.startConsole(cfg); err != nil {
 		return err
 	}
-	served, err := g.enter(ctx, cfg)
+	accepting, err := g.joinAndLoad(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	if err := g.keeper.bringFunctions(ctx); err != nil {
+	if err := g.rdb.publishFunctions(ctx); err != nil {
 		return err
 	}
-	g.keeper.start(ctx)
-	if err := g.Server.Loaded(func() error { return g.open(cfg) }); err != nil {
+	g.rdb.start(ctx)
+	if err := g.Server.FinishLoading(func() error { return g.openShards(cfg) }); err != nil {
 		return err
 	}
-	g.keeper.checkFiles()
+	g.rdb.checkFiles()
 	if cfg.PeerListener != nil {
 		g.peers.Serve(cfg.PeerListener)
 	}
-	if !served {
-		if err := g.at.serve(g); err != nil {
+	if !accepting {
+		if err := g.listeners.serve(g); err != nil {
 			return err
 		}
 	}
-	go g.tick(send, stopHeart)
+	go g.runTicker(send, stopActor)
 	go g.runWatchdog()
-	g.storage.links.in.Start()
+	g.storage.redisSync.upstream.Start()
 	return nil
 }
 
@@ -245,7 +245,7 @@ func (g *Gateway) start(ctx context.Context, cfg *Config) error {
 // cluster may have to say.
 func (g *Gateway) prepare(cfg *Config) error {
 	locals := slices.Concat(session.Commands, conn.Commands, pubsub.Commands, tracking.Commands, export.Commands, importer.Commands)
-	copies := tracking.New()
+	tracker := tracking.New()
 	g.hub = pubsub.New()
 	if err := g.storage.open(cfg); err != nil {
 		return err
@@ -253,17 +253,17 @@ func (g *Gateway) prepare(cfg *Config) error {
 	o := coordinator.Options{
 		Seed: rand.Uint64(), Locals: localSpecs(locals), Programs: slices.Concat(conn.Programs, snapshot.Programs, importer.Programs),
 		Effects: g.hub, Config: engine.DefaultConfig(), Logger: cfg.Logger,
-		ColdKeys: cfg.ColdKeys, Log: g.storage.log, Tracking: &copies.Tracking,
+		ColdKeys: cfg.ColdKeys, Log: g.storage.log, Tracking: &tracker.Tracking,
 	}
 	if cfg.Cluster != nil {
 		o.Promote = func(of directory.IncarnationID) *coordinator.RecoveredState { return g.promoteOnFailover(of) }
-		o.RetainAsReplica = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.replication.Keep(shard, epoch, ks) }
+		o.RetainAsReplica = func(shard int, epoch uint64, ks *keyspace.Keyspace) { g.storage.replication.Retain(shard, epoch, ks) }
 		o.AcceptSwitchover = func(of directory.IncarnationID, shards []int) map[int]replay.Shard {
 			return g.promoteOnSwitchover(of, shards)
 		}
 	}
 	if g.storage.dir != "" {
-		o.RecoverShard = g.storage.take
+		o.RecoverShard = g.storage.takeShard
 	}
 	node, err := coordinator.Start(o)
 	if err != nil {
@@ -271,29 +271,29 @@ func (g *Gateway) prepare(cfg *Config) error {
 	}
 	g.Node = node
 	node.Env.Liveness.Wall = func() int64 { return time.Now().UnixMilli() }
-	if err := setSlices(node.Env); err != nil {
+	if err := configureTestSlices(node.Env); err != nil {
 		return err
 	}
 	if g.sagas, err = coordinator.NewCoordinators(node.System, node.Env); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
 	g.Server = session.NewServer(node.Env, g.sagas, locals)
-	g.Server.Ports.Target = clientTarget(&g.at.Listening, cfg)
+	g.Server.Ports.Target = clientTarget(&g.listeners.ListenInfo, cfg)
 	node.Env.Liveness.Fenced = g.Server.Fenced
-	g.Server.Guard.Describe = conn.Describe
-	g.initPeers(cfg, tracking.Riders{Tracker: copies})
+	g.Server.ACL.Describe = conn.DescribeClient
+	g.initPeers(cfg, tracking.Piggybacker{Tracker: tracker})
 	g.snapshots = snapshot.New(g.Server, conn.RedisVersion)
-	g.storage.links = g.newRedisSync()
+	g.storage.redisSync = g.newRedisSync()
 	g.hub.Attach(g.Server)
-	copies.Attach(g.Server)
-	g.Server.Shutdown, g.Server.Saves = g.shutdown, g.keeper
-	node.Env.OnFlushAll = g.keeper.flushed
+	tracker.Attach(g.Server)
+	g.Server.Shutdown, g.Server.Saver = g.shutdown, g.rdb
+	node.Env.OnFlushAll = g.rdb.onFlushAll
 	return g.startLoops(cfg)
 }
 
 // open gives the node its shards, and what its cluster knows.
-func (g *Gateway) open(cfg *Config) error {
-	if err := g.Node.Open(cfg.Shards, g.keeper.take()); err != nil {
+func (g *Gateway) openShards(cfg *Config) error {
+	if err := g.Node.Open(cfg.Shards, g.rdb.takeKeyspaces()); err != nil {
 		return fmt.Errorf("start node: %w", err)
 	}
 	g.sagas.AttachShards()
@@ -303,8 +303,8 @@ func (g *Gateway) open(cfg *Config) error {
 	if g.member != nil {
 		g.startReplication(cfg)
 		g.member.run()
-		g.storage.power.recall()
-		g.shutdown.joined(g.member)
+		g.storage.durability.retainHandedOffShards()
+		g.shutdown.setMember(g.member)
 		return cfg.Users.reconcile(g)
 	}
 	return nil
@@ -319,10 +319,10 @@ func localSpecs(list []session.Command) []*command.Spec {
 }
 
 // Addr returns the address that clients connect to.
-func (g *Gateway) Addr() *net.TCPAddr { return g.at.plain }
+func (g *Gateway) Addr() *net.TCPAddr { return g.listeners.clientAddr }
 
 // SlotsAddr returns the address that clients of a Redis Cluster connect to.
-func (g *Gateway) SlotsAddr() *net.TCPAddr { return g.at.slots }
+func (g *Gateway) ClusterModeAddr() *net.TCPAddr { return g.listeners.clusterModeAddr }
 
 // DefaultLoops returns how many event loops suit the machine: with one for every other
 // processor, each has more to do when it wakes up.
@@ -330,7 +330,7 @@ func DefaultLoops() int { return max(1, runtime.GOMAXPROCS(0)/2) }
 
 // startLoops starts the event loops.
 func (g *Gateway) startLoops(cfg *Config) error {
-	g.Server.NonLoopback = g.at.Remote
+	g.Server.NonLoopback = g.listeners.Remote
 	loops := cfg.Loops
 	if loops == 0 {
 		loops = DefaultLoops()
@@ -340,7 +340,7 @@ func (g *Gateway) startLoops(cfg *Config) error {
 	}
 	keepAlive := func() int { return g.Server.Limits.Load().KeepAlive }
 	var err error
-	if g.driver, err = netloop.New(netloop.Options{Loops: loops, Portable: cfg.Portable, OwnProcs: cfg.OwnProcs, Log: g.storage.log}, g.Server, keepAlive); err != nil {
+	if g.driver, err = netloop.New(netloop.Options{Loops: loops, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Log: g.storage.log}, g.Server, keepAlive); err != nil {
 		return err
 	}
 	g.peers.Attach(g.driver)
@@ -349,22 +349,22 @@ func (g *Gateway) startLoops(cfg *Config) error {
 
 // startConsole serves the page for people, also while the node waits for others.
 func (g *Gateway) startConsole(cfg *Config) (err error) {
-	g.Server.Samples.Said = g.logLines
+	g.Server.Samples.RecentLog = g.logLines
 	if cfg.Console == (ConsoleConfig{}) {
 		return nil
 	}
 	c := console.Config{
-		Certs: g.at.certs, Bind: g.at.ownHost(cfg), Port: cfg.Console.Port, PortGiven: cfg.Console.Given, Server: g.Server, Log: cfg.Logger,
+		Certs: g.listeners.certs, Bind: g.listeners.internalHost(cfg), Port: cfg.Console.Port, PortGiven: cfg.Console.Explicit, Server: g.Server, Log: cfg.Logger,
 		Connect: func(open netloop.Opener) (net.Conn, error) { return netloop.Connect(g.driver, open) },
-		Dir:     g.storage.dir, Announce: func(channel, message string) { g.hub.Announce(channel, message) },
+		Dir:     g.storage.dir, Publish: func(channel, message string) { g.hub.Announce(channel, message) },
 	}
-	if g.at.plain.Port == 0 && !c.PortGiven { // the page would let in who may not use the Unix socket
+	if g.listeners.clientAddr.Port == 0 && !c.PortGiven { // the page would let in who may not use the Unix socket
 		c.Port = 0
 	}
 	if cfg.Cluster != nil {
 		c.Secret = cfg.Cluster.Secret
 	}
-	c.CertEnds, c.MaxConns = g.at.certEnds(cfg.Cluster), g.files.console
+	c.CertExpiry, c.MaxConns = g.listeners.certExpiry(cfg.Cluster), g.files.console
 	g.console, err = console.Start(c)
 	return err
 }
@@ -378,16 +378,16 @@ func (g *Gateway) ConsoleAddr() *net.TCPAddr {
 }
 
 // tick sends beats until the node stops. It then stops the actor, because a late beat would use what is being closed.
-func (g *Gateway) tick(send func(beat), stopHeart func() error) {
+func (g *Gateway) runTicker(send func(tickMessage), stopActor func() error) {
 	defer close(g.ticks.done)
-	t := time.NewTicker(tickEvery)
+	t := time.NewTicker(tickInterval)
 	defer t.Stop()
 	for {
 		select {
 		case now := <-t.C:
-			send(beat{now})
+			send(tickMessage{now})
 		case <-g.ticks.stop:
-			if err := stopHeart(); err != nil {
+			if err := stopActor(); err != nil {
 				g.log.Warn("background work did not stop in time", "error", err)
 			}
 			return
@@ -396,32 +396,32 @@ func (g *Gateway) tick(send func(beat), stopHeart func() error) {
 }
 
 // beat is the n-th time that the node does what is due without being asked.
-func (g *Gateway) beat(at time.Time, n int) {
+func (g *Gateway) onTick(at time.Time, n int) {
 	now := at.UnixMilli()
-	g.Node.Tick(now, tickEvery/4) // the share that Redis gives to expiry
+	g.Node.Tick(now, tickInterval/4) // the share that Redis gives to expiry
 	g.sagas.Tick(now)
 	if g.Server.Fenced() {
 		g.sagas.Fence()
 		g.Server.EachShard((*engine.Engine).RejectWaiters)
 	}
-	g.Server.Copies.Tick()
+	g.Server.Tracker.Tick()
 	g.Server.Sample(now)
-	g.Node.Env.Memory.EnforceLimit(&g.Node.Env.Config.Load().Eviction, tickEvery/2)
+	g.Node.Env.Memory.EnforceLimit(&g.Node.Env.Config.Load().Eviction, tickInterval/2)
 	g.Server.WatchScripts(now)
 	if p := g.storage.replication; p != nil {
 		if !g.Server.Fenced() {
 			p.Expire()
 		}
-		p.Collect(tickEvery / 4)
+		p.Collect(tickInterval / 4)
 		g.Server.Memory.Backlog.Store(p.Tick())
-		g.ticks.room.observe(g.Node.Env.Topology.Load(), at)
+		g.ticks.memory.observe(g.Node.Env.Topology.Load(), at)
 	}
-	if n%reapEvery == 0 {
-		g.storage.checkpoint(g.Node.Env.Shards, g.CommandCounter())
+	if n%ticksPerSecond == 0 {
+		g.storage.checkpointIfDue(g.Node.Env.Shards, g.CommandCounter())
 		g.storage.expireOutcomes()
 		g.storage.pruneSetAside(g.Node.Env.Topology.Load())
 		g.Server.ReapIdle(now)
-		g.keeper.tick(at)
+		g.rdb.tick(at)
 	}
 }
 
@@ -429,18 +429,18 @@ func (g *Gateway) beat(at time.Time, n int) {
 func (g *Gateway) Stop() {
 	close(g.ticks.stop)
 	<-g.ticks.done
-	g.end()
+	g.teardown()
 }
 
 // end ends what has been started.
-func (g *Gateway) end() {
-	g.at.close()
+func (g *Gateway) teardown() {
+	g.listeners.close()
 	if g.console != nil {
 		g.console.Stop()
 	}
-	g.storage.links.stop()
+	g.storage.redisSync.stop()
 	g.storage.stop()
-	g.keeper.cancel()
+	g.rdb.cancel()
 	if g.snapshots != nil {
 		g.snapshots.Stop()
 	}
@@ -459,7 +459,7 @@ func (g *Gateway) end() {
 	if g.peers != nil {
 		g.peers.Wait()
 	}
-	g.keeper.stop()
+	g.rdb.stop()
 	if g.storage.replication != nil { // nothing leaves the node any more
 		g.storage.replication.Stop()
 	}

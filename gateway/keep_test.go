@@ -36,8 +36,8 @@ func (w *told) text() string {
 // keeping is the configuration of a node that keeps its keys in a folder.
 func keeping(dir string, told *told) gateway.Config {
 	cfg := gateway.DefaultConfig()
-	cfg.Port, cfg.PortGiven, cfg.Logger, cfg.Say = 0, true, slog.New(slog.DiscardHandler), told.say
-	cfg.Dump = gateway.DumpConfig{Dir: dir, Name: "dump.rdb", Save: settings.DefaultSave, Read: true}
+	cfg.Port, cfg.PortExplicit, cfg.Logger, cfg.Notify = 0, true, slog.New(slog.DiscardHandler), told.say
+	cfg.Dump = gateway.DumpConfig{Dir: dir, Name: "dump.rdb", Save: settings.DefaultSave, Load: true}
 	return cfg
 }
 
@@ -59,7 +59,7 @@ func startNode(t *testing.T, cfg gateway.Config) (*gateway.Gateway, *redis.Clien
 // end ends a node as Ctrl-C does.
 func end(g *gateway.Gateway) {
 	g.Shutdown(false)
-	<-g.Ended()
+	<-g.Done()
 	g.Stop()
 }
 
@@ -152,7 +152,7 @@ func TestUnreadable(t *testing.T) {
 				t.Error(err)
 			}
 			cfg := keeping(dir, &told{})
-			cfg.Dump.Save, cfg.Dump.Read = "", false
+			cfg.Dump.Save, cfg.Dump.Load = "", false
 			if g, err = gateway.Start(cfg); err != nil {
 				t.Fatal(err)
 			}
@@ -184,7 +184,7 @@ func TestCannotSave(t *testing.T) {
 	if !strings.Contains(said.text(), "goes on") {
 		t.Errorf("told: %s", said.text())
 	}
-	if g.LeavingFor() == 0 {
+	if g.ShutdownElapsed() == 0 {
 		t.Error("another Ctrl-C would not end it")
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -203,9 +203,9 @@ func TestLastNodeKeeps(t *testing.T) {
 	begin := func() (nodes []*gateway.Gateway, clients []*redis.Client) {
 		configs := founders(t, 3)
 		for i := range configs {
-			configs[i].Dump, configs[i].Say = keeping(dir, said).Dump, said.say
+			configs[i].Dump, configs[i].Notify = keeping(dir, said).Dump, said.say
 		}
-		return together(t, configs)
+		return maxIdleChunks(t, configs)
 	}
 	nodes, clients := begin()
 	const keys = 300
@@ -257,7 +257,7 @@ func saved(t *testing.T, dir string) map[string]string {
 func TestSaveOfCluster(t *testing.T) {
 	configs, dir := founders(t, 3), t.TempDir()
 	configs[1].Dump = gateway.DumpConfig{Dir: dir, Name: "dump.rdb"}
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	for _, g := range nodes {
 		defer g.Stop()
 	}
@@ -372,13 +372,13 @@ func TestSavePoints(t *testing.T) {
 func TestShutdownSave(t *testing.T) {
 	configs, dir := founders(t, 2), t.TempDir()
 	configs[0].Dump = gateway.DumpConfig{Dir: dir, Name: "dump.rdb"}
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	defer nodes[1].Stop()
 	for i := range 50 {
 		clients[1].Set(t.Context(), fmt.Sprint("k", i), i, 0)
 	}
 	go clients[0].Do(t.Context(), "SHUTDOWN", "SAVE")
-	<-nodes[0].Ended()
+	<-nodes[0].Done()
 	nodes[0].Stop()
 	if n := clients[1].DBSize(t.Context()).Val(); n != 50 {
 		t.Errorf("%d keys are left", n)
@@ -394,10 +394,10 @@ func TestLostShardsAreNotForgotten(t *testing.T) {
 	t.Parallel() // it waits more than it works
 	configs, dir, said := founders(t, 2), t.TempDir(), &told{}
 	for i := range configs {
-		configs[i].Dump, configs[i].Say = keeping(dir, said).Dump, said.say
+		configs[i].Dump, configs[i].Notify = keeping(dir, said).Dump, said.say
 		configs[i].Cluster.ReplicationFactor = 1
 	}
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	for i := range 100 {
 		if err := clients[0].Set(t.Context(), fmt.Sprint("k", i), i, 0).Err(); err != nil {
 			t.Fatal(err)

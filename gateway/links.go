@@ -11,23 +11,23 @@ import (
 )
 
 // links are a node's part in replication with Redis servers.
-type links struct {
-	out *export.Exporter
-	in  *importer.Importer
+type redisSync struct {
+	downstream *export.Exporter
+	upstream   *importer.Importer
 }
 
 // openLinks makes them, before the streams to other nodes open.
-func (g *Gateway) newRedisSync() links {
+func (g *Gateway) newRedisSync() redisSync {
 	log := cmp.Or(g.log, slog.Default())
-	return links{export.New(g.Server, log, g.snapshots), importer.New(importer.Node{
+	return redisSync{export.New(g.Server, log, g.snapshots), importer.New(importer.Node{
 		Server: g.Server, Snapshots: g.snapshots, Log: log,
 		Connect: func(open netloop.Opener) (net.Conn, error) { return netloop.Connect(g.driver, open) },
 	})}
 }
 
-func (l links) stop() {
-	if l.out != nil {
-		l.in.Stop()
-		l.out.Stop()
+func (l redisSync) stop() {
+	if l.downstream != nil {
+		l.upstream.Stop()
+		l.downstream.Stop()
 	}
 }

@@ -16,39 +16,39 @@ import (
 )
 
 // Listening is where a node takes clients.
-type Listening struct {
+type ListenInfo struct {
 	Hosts   []string // the addresses of Config.Bind that the machine has
 	Port    int      // without TLS, 0: there is none
 	TLSPort int      // 0: there is none
 	// SlotsTLS tells that the port for clients of a Redis Cluster speaks TLS.
-	SlotsTLS bool
-	Socket   string // the path of the Unix socket, "": there is none
-	Remote   bool   // other machines can connect
+	ClusterModeTLS bool
+	Socket         string // the path of the Unix socket, "": there is none
+	Remote         bool   // other machines can connect
 }
 
 // ListeningOf returns where a node takes clients.
-func (g *Gateway) ListenInfo() Listening { return g.at.Listening }
+func (g *Gateway) ListenInfo() ListenInfo { return g.listeners.ListenInfo }
 
 // listeners are the sockets at which clients come.
 type listeners struct {
-	Listening
+	ListenInfo
 	// plain is at Port or else at TLSPort, slots is that of the Redis Cluster. They may be the same.
-	plain, slots *net.TCPAddr
-	fixedPort    bool // plain was not chosen by the system, so other ports can be derived from it
-	all          []listener
-	certs        *certs.Source // nil: no port speaks TLS
-	accepting    sync.WaitGroup
-	closed       sync.Once
+	clientAddr, clusterModeAddr *net.TCPAddr
+	fixedPort                   bool // plain was not chosen by the system, so other ports can be derived from it
+	all                         []listener
+	certs                       *certs.Source // nil: no port speaks TLS
+	accepting                   sync.WaitGroup
+	closeOnce                   sync.Once
 }
 
 type listener struct {
 	net.Listener
-	tls, slots bool
+	tls, clusterMode bool
 }
 
 // listen opens the sockets. As in Redis, port 0 beside a tls-port or a unixsocket means that nothing listens in the clear on TCP.
 func (l *listeners) listen(cfg *Config) (err error) {
-	if l.Hosts, err = Binds(cfg.Bind); err != nil {
+	if l.Hosts, err = BindAddresses(cfg.Bind); err != nil {
 		return err
 	}
 	if path := cfg.Settings["unixsocket"]; path != "" {
@@ -62,37 +62,37 @@ func (l *listeners) listen(cfg *Config) (err error) {
 	if port, _ := strconv.Atoi(cfg.Settings["tls-port"]); port != 0 {
 		secure, err = l.open(listener{tls: true}, "tls-port", port, false)
 	} else if cfg.TLSOnly {
-		secure, err = l.open(listener{tls: true}, "port", cfg.Port, !cfg.PortGiven)
+		secure, err = l.open(listener{tls: true}, "port", cfg.Port, !cfg.PortExplicit)
 	}
 	if err != nil {
 		return err
 	}
-	l.plain, l.TLSPort = secure, secure.Port
+	l.clientAddr, l.TLSPort = secure, secure.Port
 	if len(l.all) == 0 || !cfg.TLSOnly && cfg.Port != 0 && cfg.Port != l.TLSPort {
-		if l.plain, err = l.open(listener{}, "port", cfg.Port, !cfg.PortGiven); err != nil {
+		if l.clientAddr, err = l.open(listener{}, "port", cfg.Port, !cfg.PortExplicit); err != nil {
 			return err
 		}
-		l.Port = l.plain.Port
+		l.Port = l.clientAddr.Port
 	}
-	l.SlotsTLS = l.Port == 0 && l.TLSPort != 0 || strings.EqualFold(cfg.Settings["tls-cluster"], "yes")
-	if l.slots = l.plain; l.SlotsTLS {
-		l.slots = secure
+	l.ClusterModeTLS = l.Port == 0 && l.TLSPort != 0 || strings.EqualFold(cfg.Settings["tls-cluster"], "yes")
+	if l.clusterModeAddr = l.clientAddr; l.ClusterModeTLS {
+		l.clusterModeAddr = secure
 	}
-	needsSlotsPort := l.plain.Port != 0 && (!cfg.ClusterEnabled || l.slots.Port == 0)
+	needsClusterModePort := l.clientAddr.Port != 0 && (!cfg.ClusterEnabled || l.clusterModeAddr.Port == 0)
 	if l.fixedPort = cfg.Port != 0 || l.TLSPort != 0 && !cfg.TLSOnly; l.fixedPort {
-		if err := l.derivePorts(cfg, needsSlotsPort); err != nil {
+		if err := l.derivePorts(cfg, needsClusterModePort); err != nil {
 			return err
 		}
 	}
-	if cfg.SlotsPort != 0 || needsSlotsPort {
-		l.slots, err = l.open(listener{tls: l.SlotsTLS, slots: true}, "slots-port", cfg.SlotsPort, false)
+	if cfg.ClusterModePort != 0 || needsClusterModePort {
+		l.clusterModeAddr, err = l.open(listener{tls: l.ClusterModeTLS, clusterMode: true}, "slots-port", cfg.ClusterModePort, false)
 	}
 	return err
 }
 
 // open listens on a port at all hosts, and returns the address at the first.
-func (l *listeners) open(kind listener, flag string, port int, orNext bool) (*net.TCPAddr, error) {
-	all, err := listenTCP(l.Hosts, flag, port, orNext)
+func (l *listeners) open(kind listener, flag string, port int, tryNext bool) (*net.TCPAddr, error) {
+	all, err := listenTCP(l.Hosts, flag, port, tryNext)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (l *listeners) open(kind listener, flag string, port int, orNext bool) (*ne
 }
 
 // ownHost returns the address at which the node listens for other nodes and for browsers.
-func (l *listeners) ownHost(cfg *Config) string {
+func (l *listeners) internalHost(cfg *Config) string {
 	if cfg.Cluster != nil && slices.Contains(l.Hosts, cfg.Cluster.Host) {
 		return cfg.Cluster.Host
 	}
@@ -111,16 +111,16 @@ func (l *listeners) ownHost(cfg *Config) string {
 }
 
 // certEnds returns a function that tells when the first of the node's certificates ends, nil if it has none.
-func (l *listeners) certEnds(c *ClusterConfig) func() time.Time {
-	forNodes := c != nil && c.TLS != nil
+func (l *listeners) certExpiry(c *ClusterConfig) func() time.Time {
+	peerTLS := c != nil && c.TLS != nil
 	switch {
-	case l.certs != nil && forNodes:
+	case l.certs != nil && peerTLS:
 		return func() time.Time {
-			return slices.MinFunc([]time.Time{l.certs.Ends(), c.TLS.NotAfter()}, time.Time.Compare)
+			return slices.MinFunc([]time.Time{l.certs.NotAfter(), c.TLS.NotAfter()}, time.Time.Compare)
 		}
 	case l.certs != nil:
-		return l.certs.Ends
-	case forNodes:
+		return l.certs.NotAfter
+	case peerTLS:
 		return c.TLS.NotAfter
 	}
 	return nil
@@ -129,20 +129,20 @@ func (l *listeners) certEnds(c *ClusterConfig) func() time.Time {
 // serve lets clients in, until close.
 func (l *listeners) serve(g *Gateway) error {
 	handshakes := connlimit.New(g.files.handshakes, netloop.HandshakeGrace)
-	for _, from := range l.all {
+	for _, ln := range l.all {
 		port := &g.Server.Ports.Plain
-		if from.slots {
-			port = &g.Server.Ports.Slots
-		} else if from.tls {
+		if ln.clusterMode {
+			port = &g.Server.Ports.ClusterMode
+		} else if ln.tls {
 			port = &g.Server.Ports.Secure
 		}
-		if from.tls {
-			server := netloop.TLSServer{Config: l.certs.Config, Open: port.Open, OpenVerified: port.OpenVerified, Refused: func(remote string, err error) {
+		if ln.tls {
+			server := netloop.TLSServer{Config: l.certs.Config, Open: port.Open, OpenVerified: port.OpenVerified, OnError: func(remote string, err error) {
 				g.log.Info("a client's TLS handshake has failed", "client", remote, "error", err)
 			}}
 			server.Pending = handshakes
-			l.accepting.Go(func() { server.Serve(g.driver, from.Listener) })
-		} else if err := g.driver.Serve(from.Listener, port.Open); err != nil {
+			l.accepting.Go(func() { server.Serve(g.driver, ln.Listener) })
+		} else if err := g.driver.Serve(ln.Listener, port.Open); err != nil {
 			return err
 		}
 	}
@@ -151,12 +151,12 @@ func (l *listeners) serve(g *Gateway) error {
 
 // close closes the sockets that the driver has not taken over.
 func (l *listeners) close() {
-	l.closed.Do(func() {
+	l.closeOnce.Do(func() {
 		if l.Socket != "" {
 			_ = os.Remove(l.Socket) // if it stays, the next node replaces it
 		}
-		for _, from := range l.all {
-			from.Close()
+		for _, ln := range l.all {
+			ln.Close()
 		}
 		l.accepting.Wait()
 	})
@@ -164,6 +164,6 @@ func (l *listeners) close() {
 
 // refuseClients closes all listening sockets, so that clients find another node.
 func (g *Gateway) refuseClients() {
-	g.at.close()
-	g.driver.Refuse()
+	g.listeners.close()
+	g.driver.CloseListeners()
 }

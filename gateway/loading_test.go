@@ -83,7 +83,7 @@ func askEarly(t *testing.T, addr string, i int, refused func()) {
 func TestPageWhileLoading(t *testing.T) {
 	configs := founders(t, 2)
 	port := gossipPorts(t, 1)[0]
-	configs[0].Console, configs[0].Logger = gateway.ConsoleConfig{Port: port, Given: true}, slog.New(slog.DiscardHandler)
+	configs[0].Console, configs[0].Logger = gateway.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)
 	joined := make(chan *gateway.Gateway, 2)
 	join := func(cfg gateway.Config) {
 		g, err := gateway.Join(t.Context(), cfg)

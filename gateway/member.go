@@ -56,40 +56,40 @@ type member struct {
 
 // answerAfter is how long a node may take to join before it answers clients that it is
 // not ready. Most are faster, and their first clients need not try twice.
-const answerAfter = 700 * time.Millisecond
+const loadingReplyDelay = 700 * time.Millisecond
 
 // enter makes the node a member, if it is to be in a cluster, and reads what a cluster begins with that it founds. If
 // that takes long, clients are served meanwhile, with the reason.
-func (g *Gateway) enter(ctx context.Context, cfg *Config) (served bool, err error) {
+func (g *Gateway) joinAndLoad(ctx context.Context, cfg *Config) (accepting bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	tell := cfg.Progress
-	cfg.Progress = func(news string) {
-		g.Server.Load(g.Target().Complete(news))
-		if tell != nil {
-			tell(news)
+	report := cfg.Progress
+	cfg.Progress = func(status string) {
+		g.Server.SetLoading(g.Target().Complete(status))
+		if report != nil {
+			report(status)
 		}
 	}
 	joined := make(chan error, 1)
 	go func() {
 		if cfg.Cluster == nil {
-			_, err := g.keeper.prepare(ctx, cfg, slices.Repeat([]uint64{1}, cfg.Shards))
+			_, err := g.rdb.load(ctx, cfg, slices.Repeat([]uint64{1}, cfg.Shards))
 			joined <- err
 		} else {
 			joined <- g.joinCluster(ctx, cfg)
 		}
 	}()
-	late, shutdownRequested := time.After(answerAfter), g.shutdown.over
+	slow, shutdownRequested := time.After(loadingReplyDelay), g.shutdown.done
 	for {
 		select {
 		case err := <-joined:
-			return served, err
-		case <-late:
-			if err := g.at.serve(g); err != nil {
+			return accepting, err
+		case <-slow:
+			if err := g.listeners.serve(g); err != nil {
 				cancel()
 				return false, errors.Join(err, <-joined)
 			}
-			served = true
+			accepting = true
 		case <-shutdownRequested: // a client has said SHUTDOWN
 			shutdownRequested = nil
 			cancel()
@@ -101,7 +101,7 @@ func (g *Gateway) enter(ctx context.Context, cfg *Config) (served bool, err erro
 // cluster decides.
 func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 	c := cfg.Cluster
-	bind := g.at.ownHost(cfg)
+	bind := g.listeners.internalHost(cfg)
 	if ip := net.ParseIP(bind); ip != nil && ip.IsLoopback() != isLoopback(c.Host) {
 		bind = c.Host // clients are served elsewhere than where the nodes speak
 	}
@@ -118,19 +118,19 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		}
 		storage.Disk = &g.storage
 	}
-	initial := append(founding(cfg), foundingUsers(g.Server)...)
-	begins := func() []string { return slices.Concat(initial, g.keeper.lineageSetting(0)) }
+	initial := append(initialSettings(cfg), initialUserSettings(g.Server)...)
+	bootstrapSettings := func() []string { return slices.Concat(initial, g.rdb.lineageSetting(0)) }
 	m, err := cluster.Start(ctx, cluster.Options{
 		Name: c.Name, Cluster: c.Cluster, Zone: c.Zone, Bind: bind, Host: c.Host,
 		Endpoints: directory.Endpoints{
-			ClusterModePort: g.at.slots.Port, ConsolePort: int(g.Server.Ports.Console.Load()),
-			Announced: settings.Announced(g.Server.Config),
+			ClusterModePort: g.listeners.clusterModeAddr.Port, ConsolePort: int(g.Server.Ports.Console.Load()),
+			Announced: settings.AnnouncedAddress(g.Server.Config),
 		},
-		ClientPort: g.at.plain.Port, PeerPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
+		ClientPort: g.listeners.clientAddr.Port, PeerPort: l.Addr().(*net.TCPAddr).Port, GossipPort: c.GossipPort, ActorPort: c.ActorPort,
 		Storage: storage, Join: c.Join, Expect: c.Expect, Discoverable: c.Discoverable, Secret: c.Secret, TLS: c.TLS,
 		System: g.Node.System, Logger: cfg.Logger, Progress: g.joinProgress(cfg.Progress), Commands: g.Node.Table.NumberSet(),
-		BootstrapOptions: cluster.BootstrapOptions{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.shared(), InitialSettings: begins, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
-			return g.keeper.prepare(ctx, cfg, epochs)
+		BootstrapOptions: cluster.BootstrapOptions{Witness: c.Witness, Isolated: c.Isolated, Shards: cfg.Shards, Settings: g.requiredSettings(), InitialSettings: bootstrapSettings, Prepare: func(ctx context.Context, epochs []uint64) (bool, error) {
+			return g.rdb.load(ctx, cfg, epochs)
 		}},
 	})
 	if err != nil {
@@ -142,13 +142,13 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 		gossipPort, _ := m.Ports()
 		g.member.joinCommand = suggest.Join(m.Topology().ClusterName, c.Host, gossipPort, c.JoinOptions)
 	}
-	g.movers.decide = m
+	g.movers.committer = m
 	cfg.Shards, cfg.PeerListener = m.Topology().Shards(), g.member.peerListener
 	return nil
 }
 
 // founding are the settings of a cluster that the node founds, beyond what the node itself was started with.
-func founding(cfg *Config) (pairs []string) {
+func initialSettings(cfg *Config) (pairs []string) {
 	if n := cfg.Cluster.ReplicationFactor; n != 0 {
 		pairs = append(pairs, "copies", strconv.Itoa(n))
 	}
@@ -161,36 +161,36 @@ func founding(cfg *Config) (pairs []string) {
 }
 
 // waiting is a node that waits for the other members of its cluster.
-type waiting struct{ cluster.PendingNode }
+type waitingNode struct{ cluster.PendingNode }
 
 // waits lets operators see whom the node waits for, and make it go on without them. The cluster's password holds already.
-func (g *Gateway) joinProgress(tell func(string)) func(cluster.PendingNode, string) {
+func (g *Gateway) joinProgress(report func(string)) func(cluster.PendingNode, string) {
 	known := false
-	return func(w cluster.PendingNode, news string) {
+	return func(w cluster.PendingNode, status string) {
 		if !known && w.Topology() != nil {
 			known = true
 			_ = g.Server.Config.Adopt(w.Settings()) // what it does not take, it says when it is a member
-			g.Server.SetRecoverer(waiting{w})
+			g.Server.SetRecoverer(waitingNode{w})
 		}
-		tell(news)
+		report(status)
 	}
 }
 
 // Status implements session.Recoverer.
-func (w waiting) Status(context.Context) (*session.ClusterStatus, error) {
+func (w waitingNode) Status(context.Context) (*session.ClusterStatus, error) {
 	d := w.Topology()
 	if d == nil {
 		return nil, errors.New("this node does not know the cluster any more, and joins it anew")
 	}
 	st := session.StatusOf(d)
-	st.Judge(false, func(directory.MemberNumber) bool { return false })
-	miss(st, w.Missing())
+	st.ApplyLocalView(false, func(directory.MemberNumber) bool { return false })
+	addMissing(st, w.Missing())
 	return st, nil
 }
 
 // shared are the settings that the node was started with and that can only be those of
 // the whole cluster: what protects the data must not depend on the node that is asked.
-func (g *Gateway) shared() (pairs []string) {
+func (g *Gateway) requiredSettings() (pairs []string) {
 	if pass := g.Server.Config.Value("requirepass"); pass != "" {
 		pairs = append(pairs, "requirepass", pass)
 	}
@@ -230,15 +230,15 @@ func isLoopback(host string) bool {
 func (m *member) run() {
 	g := m.g
 	g.Server.Cluster = m
-	defer m.compare()
+	defer m.warnConfigMismatch()
 	m.Run(cluster.Hooks{
-		TopologyChanged: g.Follow, Suspect: g.peers.Suspect, LeaseChanged: g.Server.Serve, Loads: m.loads, Moves: m.moves, RecoveryPoint: g.storage.power.marks.Handle,
+		TopologyChanged: g.ApplyTopology, Suspect: g.peers.Suspect, LeaseChanged: g.Server.RenewLease, Loads: m.shardLoads, Moves: m.moveProgress, RecoveryPoint: g.storage.durability.recovery.Handle,
 		Stall:     g.Server.Stall,
-		Functions: m.adoptFunctions, ScriptsFlushed: g.Node.Env.Scripts.Flush, BeforeLeave: g.Server.Dismiss, Superseded: g.shutdown.depose,
+		Functions: m.applyFunctions, ScriptsFlushed: g.Node.Env.Scripts.Flush, BeforeLeave: g.Server.DrainClients, Superseded: g.shutdown.stopSuperseded,
 		Settings: func(pairs []string) {
 			// Where the cluster has no users, or no value for a setting that only the catalog obeys, the defaults are in
 			// force and not what this node was started with.
-			pairs = slices.Concat(settings.OfUsers(acl.Stored{}), settings.Defaults(settings.CatalogOnly), pairs)
+			pairs = slices.Concat(settings.UserSettings(acl.Stored{}), settings.Defaults(settings.CatalogOnly), pairs)
 			if err := g.Server.Config.Adopt(pairs); err != nil {
 				g.log.Warn("the cluster has settings that this node does not take", "error", err)
 			}
@@ -247,27 +247,27 @@ func (m *member) run() {
 }
 
 // compare tells whoever has started the node if the cluster keeps another number of copies.
-func (m *member) compare() {
-	if has := m.g.Server.Config.Value("copies"); m.replicationFactor != 0 && strconv.Itoa(m.replicationFactor) != has {
-		m.g.log.Warn("--copies counts where a cluster is founded: CONFIG SET copies changes it in this one", "copies", has)
+func (m *member) warnConfigMismatch() {
+	if actual := m.g.Server.Config.Value("copies"); m.replicationFactor != 0 && strconv.Itoa(m.replicationFactor) != actual {
+		m.g.log.Warn("--copies counts where a cluster is founded: CONFIG SET copies changes it in this one", "copies", actual)
 	}
 }
 
 // loads says what is in the shards that this node has, and of which it has counted
 // the keys: of one that is about to come its last owner's word counts.
-func (m *member) loads() (loads []catalog.ShardLoad) {
+func (m *member) shardLoads() (loads []catalog.ShardLoad) {
 	d := m.g.Node.Env.Topology.Load()
 	for i, h := range m.g.Node.Env.Shards {
 		if d.IsLocal(i) && h.RemotePrimary() == 0 {
 			resident := h.Engine.Resident.Load()
-			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit, OpsPerSec: int64(m.g.Server.Samples.Work.Of(i))})
+			loads = append(loads, catalog.ShardLoad{Shard: i, Keys: h.Engine.Keys.Load(), Load: resident / catalog.LoadUnit, OpsPerSec: int64(m.g.Server.Samples.ShardRates.Rate(i))})
 		}
 	}
 	return loads
 }
 
 // moves says how far the shards are that this node moves or copies to others.
-func (m *member) moves() (all []cluster.Move) {
+func (m *member) moveProgress() (all []cluster.Move) {
 	now := time.Now().UnixMilli()
 	for _, v := range m.g.Moves() {
 		all = append(all, cluster.Move{
@@ -282,13 +282,13 @@ func (m *member) moves() (all []cluster.Move) {
 func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 	r, _ := m.Report(ctx)
 	st := session.StatusOf(m.Topology())
-	fill(st, &r, time.Now().UnixMilli())
+	addReport(st, &r, time.Now().UnixMilli())
 	if self := st.Node(st.Self); self != nil {
 		self.Stall = m.g.Server.Stall().Description
 	}
-	st.Judge(!m.g.Server.Fenced(), m.g.peers.Suspected)
+	st.ApplyLocalView(!m.g.Server.Fenced(), m.g.peers.Suspected)
 	if !st.Quorum {
-		miss(st, m.Missing())
+		addMissing(st, m.Missing())
 	}
 	st.Links, st.JoinCommand = m.Links(), m.joinCommand
 	return st, nil
@@ -298,17 +298,17 @@ func (m *member) Status(ctx context.Context) (*session.ClusterStatus, error) {
 func (m *member) JoinCommand() string { return m.joinCommand }
 
 // miss puts into a status who is missing.
-func miss(st *session.ClusterStatus, gone cluster.Missing) {
-	st.Missing = &session.MissingStatus{Nodes: gone.Nodes, Shards: gone.Shards, Keys: gone.Keys}
+func addMissing(st *session.ClusterStatus, missing cluster.Missing) {
+	st.Missing = &session.MissingStatus{Nodes: missing.Nodes, Shards: missing.Shards, Keys: missing.Keys}
 	for i := range st.Nodes { // another process of one may be there, without its data
-		if n := &st.Nodes[i]; slices.Contains(gone.Nodes, n.Name) && n.State != directory.Down.String() {
+		if n := &st.Nodes[i]; slices.Contains(missing.Nodes, n.Name) && n.State != directory.Down.String() {
 			n.State, n.Since = session.Unreachable, 0
 		}
 	}
 }
 
 // fill puts a report into a status.
-func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
+func addReport(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	for i := range st.Shards {
 		if i < len(r.Keys) && r.Keys[i] != cluster.Unknown {
 			st.Shards[i].Keys = r.Keys[i]
@@ -316,14 +316,14 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 	}
 	for _, h := range r.Heartbeats {
 		if n := st.Node(h.Member); n != nil {
-			n.Heard, n.Stall = now-h.Age, h.Stall
+			n.LastHeartbeat, n.Stall = now-h.Age, h.Stall
 		}
 	}
 	for i := range st.Nodes {
-		st.Nodes[i].Keys = keysOf(st, st.Nodes[i].Number)
+		st.Nodes[i].Keys = nodeKeyCount(st, st.Nodes[i].Number)
 	}
 	for _, m := range r.Plan {
-		st.Planned = append(st.Planned, session.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Why: m.Reason.String()})
+		st.Planned = append(st.Planned, session.PlannedMove{Shard: m.Shard, From: m.From, To: m.To, Reason: m.Reason.String()})
 	}
 	for _, v := range r.Moves {
 		if v.ID == 0 && v.Keys > 0 && v.Shard < len(st.Shards) {
@@ -341,7 +341,7 @@ func fill(st *session.ClusterStatus, r *cluster.Report, now int64) {
 }
 
 // keysOf returns how many keys the shards of a node have.
-func keysOf(st *session.ClusterStatus, n directory.MemberNumber) (keys int64) {
+func nodeKeyCount(st *session.ClusterStatus, n directory.MemberNumber) (keys int64) {
 	for i := range st.Shards {
 		switch s := &st.Shards[i]; {
 		case s.Primary != n:
@@ -358,10 +358,10 @@ func keysOf(st *session.ClusterStatus, n directory.MemberNumber) (keys int64) {
 func (m *member) Rebalance(ctx context.Context) (int, error) { return m.Cluster.Rebalance(ctx) }
 
 // Links implements session.Cluster.
-func (m *member) Links() []session.Link {
-	var links []session.Link
+func (m *member) Links() []session.PeerLink {
+	var links []session.PeerLink
 	for _, l := range m.g.peers.Links() {
-		links = append(links, session.Link{
+		links = append(links, session.PeerLink{
 			Peer: l.Peer, Inbound: l.Inbound, Up: l.Up, Since: l.Since, Unsent: l.Unsent, Allocated: l.Unsent,
 		})
 	}

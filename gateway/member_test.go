@@ -34,7 +34,7 @@ func gossipPorts(t testing.TB, n int) (ports []int) {
 // members starts n nodes that become one cluster.
 func members(t testing.TB, n int) (nodes []*gateway.Gateway, clients []*redis.Client) {
 	t.Helper()
-	nodes, clients = together(t, founders(t, n))
+	nodes, clients = maxIdleChunks(t, founders(t, n))
 	for _, g := range nodes {
 		t.Cleanup(g.Stop)
 	}
@@ -42,7 +42,7 @@ func members(t testing.TB, n int) (nodes []*gateway.Gateway, clients []*redis.Cl
 }
 
 // together starts nodes at once. The caller stops them.
-func together(t testing.TB, configs []gateway.Config) (nodes []*gateway.Gateway, clients []*redis.Client) {
+func maxIdleChunks(t testing.TB, configs []gateway.Config) (nodes []*gateway.Gateway, clients []*redis.Client) {
 	t.Helper()
 	n := len(configs)
 	nodes, clients = make([]*gateway.Gateway, n), make([]*redis.Client, n)
@@ -77,7 +77,7 @@ func founders(t testing.TB, n int) (configs []gateway.Config) {
 	}
 	for i := range n {
 		cfg := gateway.DefaultConfig()
-		cfg.Port, cfg.PortGiven, cfg.Shards, cfg.Logger = 0, true, 12, slog.New(slog.DiscardHandler)
+		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 12, slog.New(slog.DiscardHandler)
 		cfg.Cluster = &gateway.ClusterConfig{
 			Name: fmt.Sprint("n", i+1), Cluster: strings.ReplaceAll(t.Name(), "/", "-"), Host: "127.0.0.1", Join: join, Expect: n,
 			GossipPort: ports[i], ActorPort: ports[n+i],
@@ -132,7 +132,7 @@ func TestMembers(t *testing.T) {
 			st := status(t, c)
 			sum := int64(0)
 			for _, n := range st.Nodes {
-				if n.Heard == 0 || n.Keys == session.Unknown || n.Shards != 4 {
+				if n.LastHeartbeat == 0 || n.Keys == session.Unknown || n.Shards != 4 {
 					return false
 				}
 				sum += n.Keys
@@ -149,7 +149,7 @@ func TestMembers(t *testing.T) {
 		})
 	}
 	nodes[0].Shutdown(false)
-	<-nodes[0].Ended()
+	<-nodes[0].Done()
 	for _, c := range clients[1:] {
 		eventually(t, "the others alone", func() bool { return len(status(t, c).Nodes) == 2 })
 		for i := range keys {

@@ -157,7 +157,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 		configs[i].Cluster.Expect, configs[i].Cluster.ReplicationFactor = 3, 2
 	}
 	configs[3].Cluster.Expect = 0
-	nodes, clients := together(t, configs[:3])
+	nodes, clients := maxIdleChunks(t, configs[:3])
 	for _, g := range nodes {
 		t.Cleanup(g.Stop)
 	}
@@ -180,7 +180,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 		}
 		for i, g := range nodes {
 			own := 0
-			fmt.Sscan(conn.OwnInfo(g.Server)["keyspace_hits"], &own)
+			fmt.Sscan(conn.LocalInfo(g.Server)["keyspace_hits"], &own)
 			if own < lastOwn[i] {
 				t.Errorf("%s: keyspace_hits of node %d fell from %d to %d", when, i+1, lastOwn[i], own)
 			}
@@ -197,7 +197,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	check("at first", 200)
 	read() // INFO does not see these before the shards move.
 
-	fourth, _ := together(t, configs[3:])
+	fourth, _ := maxIdleChunks(t, configs[3:])
 	settledOn(t, nodes[0], 4)
 	check("after the join", 400)
 	read()
@@ -227,7 +227,7 @@ func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
 		{1_000_000_000, "900m", "900000000"},
 	} {
 		cfg := gateway.DefaultConfig()
-		cfg.Port, cfg.PortGiven, cfg.Shards, cfg.Logger = 0, true, 1, slog.New(slog.DiscardHandler)
+		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 1, slog.New(slog.DiscardHandler)
 		cfg.ContainerMemory, cfg.MaxMemory = tc.container, tc.explicit
 		g, c := startNode(t, cfg)
 		if got := fmt.Sprint(info(t, c, "maxmemory")); got != tc.want {

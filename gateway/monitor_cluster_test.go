@@ -51,7 +51,7 @@ func TestMonitorOfAllNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	all, one := monitoring(t, nodes[0].Addr()), monitoring(t, nodes[1].SlotsAddr())
+	all, one := monitoring(t, nodes[0].Addr()), monitoring(t, nodes[1].ClusterModeAddr())
 	for i, c := range clients {
 		if err := c.Set(ctx, fmt.Sprint("k", i), "v", 0).Err(); err != nil {
 			t.Fatal(err)

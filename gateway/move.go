@@ -17,97 +17,97 @@ import (
 const topicMove peer.Topic = 'M'
 
 // decider ends moves in the catalog.
-type decider interface {
+type moveCommitter interface {
 	// EndMove commits or aborts a move. It retries until ctx ends. nil: the catalog has done it.
 	EndMove(ctx context.Context, shard int, move uint64, commit bool) error
 }
 
 // movers are the moves that this node is the source or the target of. Each has a mover, which drives the engine of
 // package migrate.
-type movers struct {
-	g      *Gateway
-	decide decider // nil: the node is not in a cluster
-	began  time.Time
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+type moveManager struct {
+	g         *Gateway
+	committer moveCommitter // nil: the node is not in a cluster
+	started   time.Time
+	ctx       context.Context
+	cancel    context.CancelFunc
+	wg        sync.WaitGroup
 
-	mu   sync.Mutex
-	live map[int]*mover
+	mu     sync.Mutex
+	active map[int]*mover
 }
 
-func newMovers(g *Gateway) *movers {
-	m := &movers{g: g, began: time.Now(), live: map[int]*mover{}}
+func newMoveManager(g *Gateway) *moveManager {
+	m := &moveManager{g: g, started: time.Now(), active: map[int]*mover{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	g.peers.Listen(topicMove, m.hear)
-	g.peers.OnOpen(m.linked)
+	g.peers.Listen(topicMove, m.handleFrame)
+	g.peers.OnOpen(m.peerConnected)
 	return m
 }
 
 // stop ends all movers at once. Their moves end when the catalog notices that the node is gone.
-func (m *movers) stop() {
+func (m *moveManager) stop() {
 	m.mu.Lock()
 	m.cancel()
 	m.mu.Unlock()
-	m.done.Wait()
+	m.wg.Wait()
 }
 
 // now is a monotonic time in milliseconds.
-func (m *movers) now() int64 { return time.Since(m.began).Milliseconds() }
+func (m *moveManager) now() int64 { return time.Since(m.started).Milliseconds() }
 
 // follow tells the movers of a newer directory, and starts movers for new moves. The shards themselves have followed
 // the directory already.
-func (m *movers) follow(d *directory.Topology) {
+func (m *moveManager) applyTopology(d *directory.Topology) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.ctx.Err() != nil {
 		return
 	}
 	for i, p := range d.Assignments {
-		v := m.live[i]
+		v := m.active[i]
 		if v == nil && p.MoveTarget != 0 && (p.Primary == d.Self || p.MoveTarget == d.Self) {
 			v = newMover(m, i)
-			m.live[i] = v
-			m.done.Go(v.run)
+			m.active[i] = v
+			m.wg.Go(v.run)
 		}
 		if v != nil {
-			v.in.learn(known{p, d.Self})
+			v.in.setAssignment(assignmentUpdate{p, d.Self})
 		}
 	}
 }
 
 // hear handles a frame, on an event loop. It drops a frame without a mover: that is early, and is sent again, or late.
-func (m *movers) hear(from directory.MemberNumber, content []byte, _ func([]byte)) error {
+func (m *moveManager) handleFrame(from directory.MemberNumber, content []byte, _ func([]byte)) error {
 	f, err := migrate.Parse(content)
 	if err != nil {
 		return err
 	}
 	m.mu.Lock()
-	v := m.live[int(f.Shard)]
+	v := m.active[int(f.Shard)]
 	m.mu.Unlock()
 	if v != nil {
-		v.in.arrive(from, f)
+		v.in.addFrame(from, f)
 	}
 	return nil
 }
 
 // linked is called, on an event loop, when there is a stream to a peer again.
-func (m *movers) linked(to directory.MemberNumber) {
+func (m *moveManager) peerConnected(to directory.MemberNumber) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, v := range m.live {
-		v.in.linked(to)
+	for _, v := range m.active {
+		v.in.addReconnected(to)
 	}
 }
 
 // retire removes a mover whose move has ended, unless a newer directory waits for it.
-func (m *movers) retire(v *mover) bool {
+func (m *moveManager) removeIfIdle(v *mover) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if v.source != nil || v.target != nil || v.in.unlearned() {
+	if v.source != nil || v.target != nil || v.in.hasAssignment() {
 		return false
 	}
-	delete(m.live, v.shard)
+	delete(m.active, v.shard)
 	return true
 }
 
@@ -117,7 +117,7 @@ func (g *Gateway) Moves() []session.MoveStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	moves := []session.MoveStatus{}
-	for _, v := range m.live {
+	for _, v := range m.active {
 		if st := v.status.Load(); st != nil {
 			moves = append(moves, *st)
 		}

@@ -3,7 +3,7 @@ package gateway
 import "github.com/troupedb/troupe/actors/directory"
 
 // Decide makes d stand for the catalog.
-func (g *Gateway) Decide(d decider) { g.movers.decide = d }
+func (g *Gateway) Decide(d moveCommitter) { g.movers.committer = d }
 
 // Suspect says whether a peer is taken not to answer.
 func (g *Gateway) Suspect(n directory.MemberNumber, suspected bool) { g.peers.Suspect(n, suspected) }
@@ -18,5 +18,5 @@ func (g *Gateway) Sever(n directory.MemberNumber) {
 func (g *Gateway) Moving() int {
 	g.movers.mu.Lock()
 	defer g.movers.mu.Unlock()
-	return len(g.movers.live)
+	return len(g.movers.active)
 }

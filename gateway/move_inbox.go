@@ -29,26 +29,26 @@ type inbox struct {
 
 // events are what has happened since the mover took the last ones.
 type events struct {
-	assigned *known // the newest
-	links    []directory.MemberNumber
-	frames   []arrived
-	results  []result
+	assignment  *assignmentUpdate // the newest
+	reconnected []directory.MemberNumber
+	frames      []receivedFrame
+	results     []shardResult
 }
 
 // known is where a shard is by the newest directory, and this node's number.
-type known struct {
+type assignmentUpdate struct {
 	directory.Assignment
 	self directory.MemberNumber
 }
 
 // arrived is a frame from another node.
-type arrived struct {
+type receivedFrame struct {
 	from  directory.MemberNumber
 	frame migrate.Frame
 }
 
 // result is the result of an order to the shard.
-type result struct {
+type shardResult struct {
 	move uint64
 	err  error
 
@@ -62,7 +62,7 @@ type result struct {
 	progress engine.Progress
 }
 
-func (in *inbox) tell(f func()) {
+func (in *inbox) update(f func()) {
 	in.mu.Lock()
 	f()
 	in.mu.Unlock()
@@ -72,35 +72,35 @@ func (in *inbox) tell(f func()) {
 	}
 }
 
-func (in *inbox) learn(k known) { in.tell(func() { in.assigned = &k }) }
+func (in *inbox) setAssignment(k assignmentUpdate) { in.update(func() { in.assignment = &k }) }
 
-func (in *inbox) unlearned() bool {
+func (in *inbox) hasAssignment() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.assigned != nil
+	return in.assignment != nil
 }
 
-func (in *inbox) linked(to directory.MemberNumber) {
-	in.tell(func() {
-		if !slices.Contains(in.links, to) {
-			in.links = append(in.links, to)
+func (in *inbox) addReconnected(to directory.MemberNumber) {
+	in.update(func() {
+		if !slices.Contains(in.reconnected, to) {
+			in.reconnected = append(in.reconnected, to)
 		}
 	})
 }
 
 // arrive copies the frame's body.
-func (in *inbox) arrive(from directory.MemberNumber, f migrate.Frame) {
-	in.tell(func() {
+func (in *inbox) addFrame(from directory.MemberNumber, f migrate.Frame) {
+	in.update(func() {
 		if len(in.frames) < maxFrames && in.bytes+len(f.Body) <= maxFrameBytes {
 			f.Body = bytes.Clone(f.Body)
-			in.frames, in.bytes = append(in.frames, arrived{from, f}), in.bytes+len(f.Body)
+			in.frames, in.bytes = append(in.frames, receivedFrame{from, f}), in.bytes+len(f.Body)
 		}
 	})
 }
 
-func (in *inbox) settle(r result) { in.tell(func() { in.results = append(in.results, r) }) }
+func (in *inbox) addResult(r shardResult) { in.update(func() { in.results = append(in.results, r) }) }
 
-func (in *inbox) take() events {
+func (in *inbox) drain() events {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	e := in.events

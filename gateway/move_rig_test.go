@@ -78,8 +78,8 @@ func (s *stage) follow(i int, told chan struct{}) {
 		mine := *s.d
 		s.mu.Unlock()
 		mine.Self = directory.MemberNumber(i + 1)
-		s.nodes[i].Follow(&mine)
-		s.nodes[i].Follow(&mine) // which does no harm
+		s.nodes[i].ApplyTopology(&mine)
+		s.nodes[i].ApplyTopology(&mine) // which does no harm
 	}
 }
 

@@ -21,39 +21,39 @@ import (
 )
 
 // takeOver is coordinator.Options.TakeOver.
-func (g *Gateway) promoteOnFailover(of directory.IncarnationID) *coordinator.RecoveredState {
-	found, err := g.storage.replication.Take(of)
+func (g *Gateway) promoteOnFailover(primary directory.IncarnationID) *coordinator.RecoveredState {
+	found, err := g.storage.replication.Promote(primary)
 	if err != nil {
 		g.log.Error("this node is to take over shards, and its copy of them is of no use: they stay closed", "error", err)
 	}
 	if found == nil {
 		if err == nil { // an earlier process of this node has taken it over, and its own log has the promises
-			g.sagas.AdoptWithoutVotes(of)
+			g.sagas.AdoptWithoutVotes(primary)
 		}
 		return nil
 	}
 	stale := slices.ContainsFunc(g.Node.Env.Topology.Load().Assignments, func(a directory.Assignment) bool {
-		return a.PromotedFrom == of && a.FromStaleReplica()
+		return a.PromotedFrom == primary && a.FromStaleReplica()
 	})
 	if stale {
 		// The other participants have decided these transactions without this replica, and may have forgotten them.
 		found.Prepared, found.Outcomes = nil, nil
 	}
-	all, err := coordinator.NewRecoveredState(of, found)
+	recovered, err := coordinator.NewRecoveredState(primary, found)
 	if err != nil {
 		g.log.Error("this node is to take over shards, and does not know what was promised for them: they stay closed", "error", err)
 		found.Close()
 		return nil
 	}
 	if !stale {
-		all.RestoreParticipants(g.sagas)
+		recovered.RestoreParticipants(g.sagas)
 	}
-	return all
+	return recovered
 }
 
 // handedOver is coordinator.Options.HandedOver.
-func (g *Gateway) promoteOnSwitchover(of directory.IncarnationID, shards []int) map[int]replay.Shard {
-	found, err := g.storage.replication.Hand(of, shards)
+func (g *Gateway) promoteOnSwitchover(primary directory.IncarnationID, shards []int) map[int]replay.Shard {
+	found, err := g.storage.replication.AcceptSwitchover(primary, shards)
 	if err != nil {
 		g.log.Error("another node has handed shards over, and this one's copy of them is of no use: they stay closed", "error", err)
 	}
@@ -61,8 +61,8 @@ func (g *Gateway) promoteOnSwitchover(of directory.IncarnationID, shards []int) 
 }
 
 // HandOver implements partner.Catalog.
-func (m *member) HandOver(ctx context.Context, to directory.Replica, shards []directory.StoredShard, lent bool) error {
-	return m.Cluster.Switchover(ctx, to, shards, lent, func(epoch uint64) {
+func (m *member) HandOver(ctx context.Context, to directory.Replica, shards []directory.StoredShard, temporary bool) error {
+	return m.Cluster.Switchover(ctx, to, shards, temporary, func(epoch uint64) {
 		for ctx.Err() == nil && m.g.Node.Env.Topology.Load().Epoch < epoch {
 			time.Sleep(time.Millisecond)
 		}
@@ -80,25 +80,25 @@ func (m *member) ReplicationStats() session.ReplicationStats {
 }
 
 // Peek implements session.Copying.
-func (m *member) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
+func (m *member) ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool {
 	return m.g.storage.replication.Peek(shard, f)
 }
 
 // startPartners lets other nodes have copies of this node's shards, once its cluster wants that.
 func (g *Gateway) startReplication(cfg *Config) {
-	disk := g.storage.power.join(g)
+	disk := g.storage.durability.join(g)
 	g.storage.replication = partner.New(partner.Options{
 		Disk:    disk,
 		Catalog: g.member, Log: g.storage.log, Topology: g.Node.Env.Topology, Shards: g.Node.Env.Shards, Logger: g.log,
 		Dial: func(ctx context.Context, m *directory.Member) (net.Conn, error) {
-			return peer.DialLog(ctx, g.peers, m)
+			return peer.DialReplica(ctx, g.peers, m)
 		},
-		Links: func() netloop.Driver {
-			if cfg.OwnProcs {
+		NewDriver: func() netloop.Driver {
+			if cfg.DedicatedProcs {
 				runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
 			}
-			quick := func() bool { return disk.Dir == "" || disk.Policy() != persist.Always } // else they wait for the disk
-			o := netloop.Options{Loops: 1, Portable: cfg.Portable, OwnProcs: cfg.OwnProcs, Outer: g.driver, Quick: quick}
+			nonBlocking := func() bool { return disk.Dir == "" || disk.Policy() != persist.Always } // else they wait for the disk
+			o := netloop.Options{Loops: 1, Portable: cfg.Portable, DedicatedProcs: cfg.DedicatedProcs, Outer: g.driver, NonBlocking: nonBlocking}
 			d, err := netloop.New(o, partner.Handler{}, func() int { return 0 })
 			if err != nil { // the system has no more files, say
 				g.log.Warn("the links to partners have no event loop, and take more time", "error", err)
@@ -106,16 +106,16 @@ func (g *Gateway) startReplication(cfg *Config) {
 			}
 			return d
 		},
-		Load:      g.CommandCounter(),
-		Wake:      func(ctx context.Context) error { return g.Node.EnableLog(ctx, g.sagas) },
-		Outcomes:  func() []changelog.Saga { return g.sagas.Outcomes() },
-		Suspected: g.peers.Suspected,
+		CommandCount: g.CommandCounter(),
+		EnableLog:    func(ctx context.Context) error { return g.Node.EnableLog(ctx, g.sagas) },
+		Outcomes:     func() []changelog.Saga { return g.sagas.Outcomes() },
+		Suspected:    g.peers.Suspected,
 		Memory: partner.Memory{
-			Room:  func(n directory.MemberNumber) bool { return g.Server.HasMemory(n) },
-			Spare: func() int64 { return g.replicaHeadroom() },
-			Node:  &g.Node.Env.Memory.Memory,
+			HasHeadroom: func(n directory.MemberNumber) bool { return g.Server.HasMemory(n) },
+			Headroom:    func() int64 { return g.replicaHeadroom() },
+			Node:        &g.Node.Env.Memory.Memory,
 		},
-		Alone: func() bool {
+		Isolated: func() bool {
 			d := g.Node.Env.Topology.Load()
 			for i := range d.Members {
 				if n := d.Members[i].Number; n != d.Self && g.peers.Reachable(n) {

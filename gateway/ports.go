@@ -25,10 +25,10 @@ func DerivedPort(flag string, clientPort int) int { return clientPort + portOffs
 
 // derivePorts fills in the ports that cfg.DerivedPorts lists, once the client port is open. It fails if one of them
 // cannot be used, because falling back to another port would invalidate seed addresses and firewall rules.
-func (l *listeners) derivePorts(cfg *Config, needsSlotsPort bool) error {
+func (l *listeners) derivePorts(cfg *Config, needsClusterModePort bool) error {
 	ports := map[string]*int{"console-port": &cfg.Console.Port}
-	if needsSlotsPort {
-		ports["slots-port"] = &cfg.SlotsPort
+	if needsClusterModePort {
+		ports["slots-port"] = &cfg.ClusterModePort
 	}
 	if cfg.Cluster != nil && !cfg.Cluster.Isolated { // Nobody needs to know the inner ports of an isolated node.
 		c := *cfg.Cluster // The caller's copy stays as it is.
@@ -39,14 +39,14 @@ func (l *listeners) derivePorts(cfg *Config, needsSlotsPort bool) error {
 		if ports[flag] == nil {
 			continue
 		}
-		port := DerivedPort(flag, l.plain.Port)
-		if problem := portProblem(l.ownHost(cfg), port); problem != "" {
+		port := DerivedPort(flag, l.clientAddr.Port)
+		if problem := portProblem(l.internalHost(cfg), port); problem != "" {
 			return fmt.Errorf("the default --%s is %d (client port %d + %d), which %s: give --%[1]s, or another --port",
-				flag, port, l.plain.Port, portOffsets[flag], problem)
+				flag, port, l.clientAddr.Port, portOffsets[flag], problem)
 		}
 		*ports[flag] = port
 	}
-	cfg.Console.Given = cfg.Console.Given || slices.Contains(cfg.DerivedPorts, "console-port")
+	cfg.Console.Explicit = cfg.Console.Explicit || slices.Contains(cfg.DerivedPorts, "console-port")
 	return nil
 }
 

@@ -18,7 +18,7 @@ import (
 func atSlots(t *testing.T, nodes []*gateway.Gateway) (clients []*redis.Client) {
 	t.Helper()
 	for _, g := range nodes {
-		c := redis.NewClient(&redis.Options{Addr: g.SlotsAddr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+		c := redis.NewClient(&redis.Options{Addr: g.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 	}

@@ -25,179 +25,181 @@ import (
 )
 
 // closedFile in a node's --dir has the incarnation of the last process that made all of its log durable before it ended.
-const closedFile = "closed"
+const cleanShutdownFile = "closed"
 
 // power is what a node with a disk does so that its cluster survives a loss of power. It is the marks.Disk.
-type power struct {
-	s       *storage // nil: there is no disk
-	g       *Gateway // nil: the node is no member yet
-	options persist.Options
-	marks   marks.Node
-	flusher marks.Flusher
+type durability struct {
+	s        *storage // nil: there is no disk
+	g        *Gateway // nil: the node is no member yet
+	options  persist.Options
+	recovery marks.Node
+	flusher  marks.Flusher
 
 	incarnation uint64 // of this process, once it is a member
-	rewound     uint64 // see catalog.Restart
+	truncatedAt uint64 // see catalog.Restart
 
-	layout   atomic.Uint64 // that the node follows
-	securing atomic.Int32  // calls of secure
+	layout        atomic.Uint64 // that the node follows
+	checkpointing atomic.Int32  // calls of secure
 }
 
 // begin is called before the disk is read.
-func (p *power) begin(s *storage) {
-	p.s, p.marks.Log = s, s.log
+func (dur *durability) init(s *storage) {
+	dur.s, dur.recovery.Log = s, s.log
 	if name := clock.BootID(); name != "" {
 		sum := sha256.Sum256([]byte(name))
-		p.marks.Boot = binary.LittleEndian.Uint64(sum[:]) | 1
+		dur.recovery.Boot = binary.LittleEndian.Uint64(sum[:]) | 1
 	}
 }
 
 // join is called when the node is a member, and returns how it keeps its copies.
-func (p *power) join(g *Gateway) partner.Disk {
-	p.g, p.marks.Disk, p.marks.Catalog = g, p, cluster.RecoveryPoints{Cluster: g.member.Cluster}
-	if p.flusher.Flush = p.flush; p.s == nil {
-		return partner.Disk{}
+func (dur *durability) join(g *Gateway) partner.DiskOptions {
+	dur.g, dur.recovery.Disk, dur.recovery.Catalog = g, dur, cluster.RecoveryPoints{Cluster: g.member.Cluster}
+	if dur.flusher.Flush = dur.flush; dur.s == nil {
+		return partner.DiskOptions{}
 	}
 	if me := g.member.Topology().LocalMember(); me != nil {
-		p.incarnation = me.Incarnation
+		dur.incarnation = me.Incarnation
 	}
-	return partner.Disk{
-		Dir: filepath.Join(p.s.dir, replicasDir), Policy: p.policy, Secured: p.secured, Outlast: p.marks.AwaitNewPoint,
-		Least: func() int64 { return p.s.settings.Load().Least },
+	return partner.DiskOptions{
+		Dir: filepath.Join(dur.s.dir, replicasDir), Policy: dur.policy, ShardsDurable: dur.shardsDurable, AwaitRecoveryPoint: dur.recovery.AwaitNewPoint,
+		MinRewriteSize: func() int64 { return dur.s.settings.Load().MinBytes },
 	}
 }
 
 // recall keeps what the disk has of shards that this node has lent, so that only their changes need to come back.
-func (p *power) recall() {
-	if p.s == nil {
+func (dur *durability) retainHandedOffShards() {
+	if dur.s == nil {
 		return
 	}
-	p.s.mu.Lock()
-	defer p.s.mu.Unlock()
-	d := p.g.Node.Env.Topology.Load()
+	dur.s.mu.Lock()
+	defer dur.s.mu.Unlock()
+	d := dur.g.Node.Env.Topology.Load()
 	for i, a := range d.Assignments {
-		if was, ok := p.s.found.HandedOff[i]; ok && a.PreferredPrimary == d.Self && a.FromSwitchover() && a.Epoch == was.Epoch+1 {
-			p.s.replication.Keep(i, was.Epoch, was.KS)
-			delete(p.s.found.HandedOff, i)
+		if prev, ok := dur.s.restored.HandedOff[i]; ok && a.PreferredPrimary == d.Self && a.FromSwitchover() && a.Epoch == prev.Epoch+1 {
+			dur.s.replication.Retain(i, prev.Epoch, prev.KS)
+			delete(dur.s.restored.HandedOff, i)
 		}
 	}
-	p.s.found.CloseHandedOff()
+	dur.s.restored.CloseHandedOff()
 }
 
-func (p *power) policy() persist.Policy { return policies[p.s.settings.Load().Sync] }
+func (dur *durability) policy() persist.Policy { return syncPolicies[dur.s.settings.Load().Sync] }
 
 // follow brings the data of shards to the disk that this node has taken over with a copy since before: the log has their changes only.
-func (p *power) follow(before, d *directory.Topology) {
-	if p.s == nil {
+func (dur *durability) applyTopology(before, d *directory.Topology) {
+	if dur.s == nil {
 		return
 	}
 	var promoted []*shard.Handle
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PromotedFrom != 0 && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
-			promoted = append(promoted, p.g.Node.Env.Shards[i])
+			promoted = append(promoted, dur.g.Node.Env.Shards[i])
 		}
 	}
 	if len(promoted) > 0 {
-		p.securing.Add(1)
-		p.s.done.Go(func() { p.secure(promoted) })
+		dur.checkpointing.Add(1)
+		dur.s.wg.Go(func() { dur.checkpointPromoted(promoted) })
 	}
-	p.layout.Store(d.LayoutVersion())
+	dur.layout.Store(d.LayoutVersion())
 }
 
 // secureAgain is after what time checkpoints of shards that were taken over are tried again.
-const secureAgain = 10 * time.Second
+const checkpointRetryDelay = 10 * time.Second
 
 // secure makes checkpoints of shards that have been told to open.
-func (p *power) secure(promoted []*shard.Handle) {
+func (dur *durability) checkpointPromoted(promoted []*shard.Handle) {
 	var opened sync.WaitGroup
 	opened.Add(len(promoted))
 	for _, h := range promoted {
 		h.Send(shard.Func(func(*engine.Engine) { opened.Done() }))
 	}
-	for opened.Wait(); p.s.ctx.Err() == nil; {
-		err := persist.CheckpointPromoted(p.s.ctx, p.s.store, promoted, p.g.CommandCounter())
+	for opened.Wait(); dur.s.ctx.Err() == nil; {
+		err := persist.CheckpointPromoted(dur.s.ctx, dur.s.store, promoted, dur.g.CommandCounter())
 		if err == nil {
-			p.securing.Add(-1)
+			dur.checkpointing.Add(-1)
 			return
 		}
-		if p.s.ctx.Err() == nil {
-			p.s.logger.Error("shards that this node has taken over are not on its disk yet", "error", err)
+		if dur.s.ctx.Err() == nil {
+			dur.s.logger.Error("shards that this node has taken over are not on its disk yet", "error", err)
 		}
 		select {
-		case <-p.s.ctx.Done():
-		case <-time.After(secureAgain):
+		case <-dur.s.ctx.Done():
+		case <-time.After(checkpointRetryDelay):
 		}
 	}
 }
 
 // secured is partner.Disk.Secured.
-func (p *power) secured(layout uint64) bool {
-	d := p.g.Node.Env.Topology.Load()
+func (dur *durability) shardsDurable(layout uint64) bool {
+	d := dur.g.Node.Env.Topology.Load()
 	closed := func(h *shard.Handle) bool { return d.IsLocal(h.Index) && h.RemotePrimary() != 0 }
-	return p.layout.Load() == layout && p.securing.Load() == 0 && !slices.ContainsFunc(p.g.Node.Env.Shards, closed)
+	return dur.layout.Load() == layout && dur.checkpointing.Load() == 0 && !slices.ContainsFunc(dur.g.Node.Env.Shards, closed)
 }
 
 // Marked implements marks.Disk.
-func (p *power) RecoveryPointsEnabled() bool { return p.s != nil && p.policy() == persist.EverySecond }
+func (dur *durability) RecoveryPointsEnabled() bool {
+	return dur.s != nil && dur.policy() == persist.EverySecond
+}
 
 // Ready implements marks.Disk.
-func (p *power) Ready(process directory.IncarnationID, layout uint64) bool {
-	return p.s != nil && p.g.Node.Env.Incarnation() == process && p.secured(layout)
+func (dur *durability) Ready(process directory.IncarnationID, layout uint64) bool {
+	return dur.s != nil && dur.g.Node.Env.Incarnation() == process && dur.shardsDurable(layout)
 }
 
 // Keep implements marks.Disk.
-func (p *power) SyncTo(ctx context.Context, m *catalog.RecoveryPoint) (copies bool, err error) {
-	p.s.logger.Debug("the log is made durable", "position", m.PositionOf(p.g.Node.Env.Incarnation()).Position)
-	if err := p.s.sync(); err != nil {
+func (dur *durability) SyncTo(ctx context.Context, m *catalog.RecoveryPoint) (copies bool, err error) {
+	dur.s.logger.Debug("the log is made durable", "position", m.PositionOf(dur.g.Node.Env.Incarnation()).Position)
+	if err := dur.s.sync(); err != nil {
 		return false, err
 	}
-	return p.s.replication.Sync(ctx, m)
+	return dur.s.replication.Sync(ctx, m)
 }
 
 // flush is marks.Flusher.Flush.
-func (p *power) flush() marks.Durability {
-	is, err := marks.Flush(p.g.storage.ctx, cluster.RecoveryPoints{Cluster: p.g.member.Cluster}, p.g.Node.Env.Topology.Load())
+func (dur *durability) flush() marks.Durability {
+	durable, err := marks.Flush(dur.g.storage.ctx, cluster.RecoveryPoints{Cluster: dur.g.member.Cluster}, dur.g.Node.Env.Topology.Load())
 	if err != nil {
-		p.g.log.Debug("changes cannot be made durable yet", "error", err)
+		dur.g.log.Debug("changes cannot be made durable yet", "error", err)
 	}
-	return is
+	return durable
 }
 
 // Flusher implements session.Flushing.
-func (m *member) Flusher() *marks.Flusher { return &m.g.storage.power.flusher }
+func (m *member) Flusher() *marks.Flusher { return &m.g.storage.durability.flusher }
 
 // close closes the store, and notes that the log of this process is complete.
-func (p *power) close() error {
-	if err := errors.Join(p.s.sync(), p.s.store.Close()); err != nil || p.incarnation == 0 {
+func (dur *durability) close() error {
+	if err := errors.Join(dur.s.sync(), dur.s.store.Close()); err != nil || dur.incarnation == 0 {
 		return err
 	}
-	f, err := os.Create(filepath.Join(p.s.dir, closedFile))
+	f, err := os.Create(filepath.Join(dur.s.dir, cleanShutdownFile))
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(strconv.FormatUint(p.incarnation, 10))
+	_, err = f.WriteString(strconv.FormatUint(dur.incarnation, 10))
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // Restart implements cluster.Disk.
 func (s *storage) RestartInfo() catalog.RestartInfo {
-	text, _ := os.ReadFile(filepath.Join(s.dir, closedFile)) // without it no process is known to have closed its log
+	text, _ := os.ReadFile(filepath.Join(s.dir, cleanShutdownFile)) // without it no process is known to have closed its log
 	closed, _ := strconv.ParseUint(string(text), 10, 64)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return catalog.RestartInfo{ReplicaLogs: partner.Stored(filepath.Join(s.dir, replicasDir)), BootID: s.power.marks.Boot, CleanShutdown: closed, TruncatedAt: s.power.rewound}
+	return catalog.RestartInfo{ReplicaLogs: partner.StoredReplicas(filepath.Join(s.dir, replicasDir)), BootID: s.durability.recovery.Boot, CleanShutdown: closed, TruncatedAt: s.durability.truncatedAt}
 }
 
 // Handed implements cluster.Disk.
 func (s *storage) ClaimSwitchoverShards(by directory.IncarnationID, epochs map[int]uint64) error {
-	all, err := partner.Handed(filepath.Join(s.dir, replicasDir), by, epochs)
+	all, err := partner.LoadSwitchedOver(filepath.Join(s.dir, replicasDir), by, epochs)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, d := range all { // the order has no effect
-		if old, ok := s.found.Shards[i]; ok {
+		if old, ok := s.restored.Shards[i]; ok {
 			old.KS.Close()
 		}
 		s.log.LogShardData(i, d.Epoch, d.KS)
-		s.found.Shards[i] = d
+		s.restored.Shards[i] = d
 	}
 	return errors.Join(err, s.sync())
 }
@@ -206,18 +208,18 @@ func (s *storage) ClaimSwitchoverShards(by directory.IncarnationID, epochs map[i
 func (s *storage) Truncate(position uint64) error {
 	s.mu.Lock()
 	store, end := s.store, s.log.Last()
-	if s.power.rewound = position; end <= position {
+	if s.durability.truncatedAt = position; end <= position {
 		s.mu.Unlock()
 		return nil
 	}
 	s.store = nil
-	s.found.Close()
+	s.restored.Close()
 	s.mu.Unlock()
 	if err := store.Close(); err != nil {
 		return err
 	}
-	if err := persist.Truncate(s.lock, position, end); err != nil {
+	if err := persist.Truncate(s.fs, position, end); err != nil {
 		return err
 	}
-	return s.read()
+	return s.load()
 }

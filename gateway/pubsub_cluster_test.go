@@ -99,7 +99,7 @@ func (c *choir) follow(change func(d *directory.Topology)) {
 func (c *choir) followAt(node int) {
 	mine := c.dir
 	mine.Self = directory.MemberNumber(node + 1)
-	c.nodes[node].Follow(&mine)
+	c.nodes[node].ApplyTopology(&mine)
 }
 
 // joined waits until the first nodes have all streams to each other.
@@ -136,11 +136,11 @@ func (c *choir) settled() {
 	c.t.Helper()
 	for i, from := range c.clients {
 		c.until("lists of interests", func() bool {
-			before, _ := c.hub(i).Exchanged()
+			before, _ := c.hub(i).PeerMessageCounts()
 			if err := from.Publish(c.t.Context(), "nobody listens", "").Err(); err != nil {
 				c.t.Fatal(err)
 			}
-			after, _ := c.hub(i).Exchanged()
+			after, _ := c.hub(i).PeerMessageCounts()
 			return after == before
 		})
 	}
@@ -285,28 +285,28 @@ func TestPublishToListenersAnywhere(t *testing.T) {
 func TestMessagesGoOnlyWhereSomebodyListens(t *testing.T) {
 	c := newChoir(t, 3, 3, false)
 	c.settled()
-	var was [3]uint64
+	var prev [3]uint64
 	moved := func(want ...uint64) {
 		t.Helper()
 		for i := range 3 {
 			c.until(fmt.Sprintf("%d messages at node %d", want[i], i+1), func() bool {
-				_, taken := c.hub(i).Exchanged()
-				return taken-was[i] >= want[i]
+				_, taken := c.hub(i).PeerMessageCounts()
+				return taken-prev[i] >= want[i]
 			})
-			_, taken := c.hub(i).Exchanged()
-			if taken-was[i] != want[i] {
-				t.Fatalf("node %d was sent %d messages, not %d", i+1, taken-was[i], want[i])
+			_, taken := c.hub(i).PeerMessageCounts()
+			if taken-prev[i] != want[i] {
+				t.Fatalf("node %d was sent %d messages, not %d", i+1, taken-prev[i], want[i])
 			}
-			was[i] = taken
+			prev[i] = taken
 		}
 	}
 	// anew counts from when all messages so far have arrived.
 	anew := func() {
 		c.until("messages under way", func() bool {
 			var under uint64
-			for i := range was {
-				sent, taken := c.hub(i).Exchanged()
-				was[i], under = taken, under+sent-taken
+			for i := range prev {
+				sent, taken := c.hub(i).PeerMessageCounts()
+				prev[i], under = taken, under+sent-taken
 			}
 			return under == 0
 		})

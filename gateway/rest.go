@@ -44,8 +44,8 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 		return err
 	}
 	for began := time.Now(); ; {
-		own, lent := mine(m.Topology())
-		if len(own)+lent == 0 {
+		own, borrowed := localShards(m.Topology())
+		if len(own)+borrowed == 0 {
 			break
 		}
 		if m.Cluster.IsLastMember() {
@@ -56,7 +56,7 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 			timeout.Reset(switchoverTimeout)
 			err = errors.New("another node has failed, whose shards only this one can take over")
 		} else if len(own) > 0 {
-			if err = p.Give(ctx, 0, own, true); err == nil {
+			if err = p.Switchover(ctx, 0, own, true); err == nil {
 				continue
 			}
 		}
@@ -67,20 +67,20 @@ func (s *shutdown) prepareRestart(ctx context.Context, m *member) error {
 		}
 	}
 	s.g.refuseClients()
-	s.g.Server.Dismiss()
+	s.g.Server.DrainClients()
 	return errors.Join(errGracefulRestart, m.Cluster.AnnounceShutdown())
 }
 
 // mine returns the shards that are this node's, and how many others it has that are to go back.
-func mine(d *directory.Topology) (own []int, lent int) {
+func localShards(d *directory.Topology) (own []int, borrowed int) {
 	for i, a := range d.Assignments {
 		switch {
 		case a.Primary != d.Self:
 		case a.PreferredPrimary != 0:
-			lent++
+			borrowed++
 		default:
 			own = append(own, i)
 		}
 	}
-	return own, lent
+	return own, borrowed
 }

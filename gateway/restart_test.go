@@ -33,9 +33,9 @@ func unloadedSnapshot(t *testing.T, c *redis.Client) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range health.Judge(&health.Cluster{Status: status(t, c), Nodes: nodes}) {
+	for _, f := range health.Evaluate(&health.Cluster{Status: status(t, c), Nodes: nodes}) {
 		if f.Name == "snapshot_not_loaded" && f.Level == health.Warn {
-			return f.Why
+			return f.Detail
 		}
 	}
 	return ""
@@ -50,7 +50,7 @@ func startInOrder(t *testing.T, log *told, dirs ...string) (clients []*redis.Cli
 		if cfg.Cluster.Expect = 0; i == 0 {
 			cfg.Cluster.Expect = 1
 		}
-		g, c := together(t, []gateway.Config{cfg})
+		g, c := maxIdleChunks(t, []gateway.Config{cfg})
 		nodes, clients = append(nodes, g...), append(clients, c...)
 	}
 	return clients, func() {
@@ -81,8 +81,8 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 
 	log := &told{}
 	clients, crash = startInOrder(t, log, older, newer)
-	if why := unloadedSnapshot(t, clients[0]); !strings.Contains(why, path) || !strings.Contains(log.text(), path) {
-		t.Errorf("the newer snapshot is not reported: health says %q, and the log says\n%s", why, log.text())
+	if reason := unloadedSnapshot(t, clients[0]); !strings.Contains(reason, path) || !strings.Contains(log.text(), path) {
+		t.Errorf("the newer snapshot is not reported: health says %q, and the log says\n%s", reason, log.text())
 	}
 	mustDo(t, clients[1], "SAVE")
 	if got, _ := os.ReadFile(path); !bytes.Equal(got, want) {
@@ -103,8 +103,8 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 	}
 	clients, crash = startInOrder(t, &told{}, newer, older)
 	defer crash()
-	if why := unloadedSnapshot(t, clients[0]); why != "" {
-		t.Errorf("an outdated snapshot is reported: %s", why)
+	if reason := unloadedSnapshot(t, clients[0]); reason != "" {
+		t.Errorf("an outdated snapshot is reported: %s", reason)
 	}
 	mustDo(t, clients[1], "SAVE")
 	if files, _ := os.ReadDir(older); len(files) != 1 || saved(t, older)["k"] != "new" {
@@ -127,8 +127,8 @@ func TestSnapshotUnderAnotherNameIsReported(t *testing.T) {
 	}
 	g, c := startNode(t, keeping(dir, &told{}))
 	defer g.Stop()
-	if why := unloadedSnapshot(t, c); !strings.Contains(why, "dump-1.rdb") {
-		t.Errorf("health says %q", why)
+	if reason := unloadedSnapshot(t, c); !strings.Contains(reason, "dump-1.rdb") {
+		t.Errorf("health says %q", reason)
 	}
 	if _, err := os.Stat(abandoned); err == nil {
 		t.Error("the file of an interrupted save was not removed")
@@ -139,11 +139,11 @@ func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
 	t.Parallel()
 	configs, dir := founders(t, 1), t.TempDir()
 	configs[0].Cluster.Dir, configs[0].Dump = dir, gateway.DumpConfig{Dir: dir, Name: "dump.rdb", NoLog: true}
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	mustDo(t, clients[0], "SET", "k", "v")
 	mustDo(t, clients[0], "SAVE")
 	nodes[0].Stop()
-	nodes, clients = together(t, configs) // It does not load the file, so the same cluster continues without its keys.
+	nodes, clients = maxIdleChunks(t, configs) // It does not load the file, so the same cluster continues without its keys.
 	defer nodes[0].Stop()
 	mustDo(t, clients[0], "SAVE")
 	if saved(t, dir)["k"] != "v" {
@@ -212,11 +212,11 @@ func TestShutdownSaveNowSaves(t *testing.T) {
 	dir := t.TempDir()
 	configs := founders(t, 2)
 	configs[0].Dump = keeping(dir, &told{}).Dump
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	defer nodes[1].Stop()
 	mustDo(t, clients[0], "SET", "k", "v")
 	go clients[0].Do(t.Context(), "SHUTDOWN", "SAVE", "NOW")
-	<-nodes[0].Ended()
+	<-nodes[0].Done()
 	nodes[0].Stop()
 	if saved(t, dir)["k"] != "v" {
 		t.Error("the key was not saved")
@@ -227,7 +227,7 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 	t.Parallel()
 	configs, dir := founders(t, 1), t.TempDir()
 	configs[0].Cluster.Dir, configs[0].Dump = dir, keeping(dir, &told{}).Dump
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	mustDo(t, clients[0], "SAVE")
 	mustDo(t, clients[0], "SET", "k", "v")
 	end(nodes[0])
@@ -249,14 +249,14 @@ func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
 	t.Parallel()
 	configs := founders(t, 1)
 	configs[0].Cluster.Dir = t.TempDir()
-	nodes, _ := together(t, configs)
+	nodes, _ := maxIdleChunks(t, configs)
 	log := nodes[0].Node.Env.Log
 	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These stand for transactions that ended long ago.
 		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
 	}
 	eventually(t, "the record that expires the outcomes", func() bool { return gateway.HasExpiredOutcomes(nodes[0]) })
 	nodes[0].Stop()
-	nodes, _ = together(t, configs)
+	nodes, _ = maxIdleChunks(t, configs)
 	defer nodes[0].Stop()
 	if n := gateway.RememberedOutcomes(nodes[0]); n > 0 {
 		t.Errorf("the node remembers %d transactions", n)

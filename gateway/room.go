@@ -17,15 +17,15 @@ import (
 // topicRoom is the topic of messages that say whether their node is full: it has more in use than maxmemory, and nothing
 // to evict. Others then refuse what needs memory there before it begins. A full node says so again and again.
 // The message is one byte for that, followed by two bytes for each shard of the node that has reached data.Capacity.
-const topicRoom peer.Topic = 'R'
+const topicMemory peer.Topic = 'R'
 
-var errRoom = errors.New("malformed message about a node's free memory")
+var errMemoryMessage = errors.New("malformed message about a node's free memory")
 
 // hearRoom returns the listener of topicRoom.
 func (g *Gateway) memoryListener() peer.Listener {
 	return func(from directory.MemberNumber, content []byte, _ func([]byte)) error {
 		if len(content)%2 != 1 || content[0] > 1 {
-			return errRoom
+			return errMemoryMessage
 		}
 		g.Server.ReportFull(from, content[0] == 1)
 		var shards []int
@@ -38,7 +38,7 @@ func (g *Gateway) memoryListener() peer.Listener {
 }
 
 // room is what the other nodes were told last.
-type room struct {
+type memoryReporter struct {
 	mu         sync.Mutex
 	full       bool
 	fullShards []int
@@ -46,16 +46,16 @@ type room struct {
 }
 
 // tell tells the other nodes when this one becomes full or has room again; with again, also that it is still full.
-func (r *room) tell(g *Gateway, again bool) {
+func (r *memoryReporter) broadcast(g *Gateway, periodic bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, d := g.Node.Env.Memory, g.Node.Env.Topology.Load()
 	full, shards := m.OverLimit() && !m.Freeing() && !g.canEvict(), g.fullShards()
 	changed := full != r.full || !slices.Equal(shards, r.fullShards)
-	if changed || again { // The periodic call also expires the reports of failed nodes.
+	if changed || periodic { // The periodic call also expires the reports of failed nodes.
 		g.Server.ReportFullShards(d.Self, shards)
 	}
-	repeated := again && (full || shards != nil)
+	repeated := periodic && (full || shards != nil)
 	if !changed && !repeated {
 		return
 	}
@@ -69,7 +69,7 @@ func (r *room) tell(g *Gateway, again bool) {
 	}
 	for i := range d.Members {
 		if n := d.Members[i].Number; n != d.Self && d.Members[i].State != directory.Down {
-			g.peers.Tell(n, topicRoom, content)
+			g.peers.Send(n, topicMemory, content)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (g *Gateway) replicaHeadroom() int64 {
 	switch m := g.Node.Env.Memory; {
 	case m.Limit() == 0:
 		return math.MaxInt64
-	case g.canEvict() && g.ticks.room.settled.Load():
+	case g.canEvict() && g.ticks.memory.settled.Load():
 		return m.Limit() - m.Replicas.Load()
 	default:
 		return m.Limit() - m.Used()

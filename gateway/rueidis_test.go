@@ -20,7 +20,7 @@ func TestRueidis(t *testing.T) {
 			for _, port := range []struct {
 				addr string
 				mode rueidis.ClientMode
-			}{{g.Addr().String(), rueidis.ClientModeStandalone}, {g.SlotsAddr().String(), rueidis.ClientModeCluster}} {
+			}{{g.Addr().String(), rueidis.ClientModeStandalone}, {g.ClusterModeAddr().String(), rueidis.ClientModeCluster}} {
 				t.Run(fmt.Sprintf("%d nodes, %s", count, port.mode), func(t *testing.T) { useRueidis(t, port.addr, port.mode) })
 			}
 		}
@@ -68,7 +68,7 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 func TestRueidisCaches(t *testing.T) {
 	anywhere(t, func(t *testing.T, nodes []*gateway.Gateway, clients []*redis.Client) {
 		for i, g := range nodes {
-			for _, addr := range []string{g.Addr().String(), g.SlotsAddr().String()} {
+			for _, addr := range []string{g.Addr().String(), g.ClusterModeAddr().String()} {
 				c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableRetry: true})
 				if err != nil {
 					t.Fatal(err)

@@ -21,8 +21,8 @@ import (
 
 // lineageSetting returns the name and value of the setting that starts a run with what this node has loaded. losses is
 // the result of sumOfLosses at that time.
-func (k *keeper) lineageSetting(losses int64) []string {
-	return []string{settings.SnapshotLineage, fmt.Sprintf("%s/%d/%s", k.run, losses, k.ancestors)}
+func (rm *rdbManager) lineageSetting(losses int64) []string {
+	return []string{settings.SnapshotLineage, fmt.Sprintf("%s/%d/%s", rm.runID, losses, rm.ancestors)}
 }
 
 // sumOfLosses returns a number that changes whenever a shard loses its data.
@@ -41,10 +41,10 @@ func runName(seed string, n int64) string {
 
 // lineage returns the lineage of the cluster's present data, which supersedes all snapshots of the current run. When a
 // shard loses its data, a new run without ancestors begins, because earlier snapshots may be the only copy of that data.
-func (k *keeper) lineage() dump.Lineage {
-	seed, rest, _ := strings.Cut(k.settings.Load().Lineage, "/")
+func (rm *rdbManager) lineage() dump.Lineage {
+	seed, rest, _ := strings.Cut(rm.settings.Load().Lineage, "/")
 	lossesAtStart, ancestors, _ := strings.Cut(rest, "/")
-	losses := sumOfLosses(k.g.Node.Env.Topology.Load())
+	losses := sumOfLosses(rm.g.Node.Env.Topology.Load())
 	if lossesAtStart != strconv.FormatInt(losses, 10) {
 		ancestors = ""
 	}
@@ -53,17 +53,17 @@ func (k *keeper) lineage() dump.Lineage {
 
 // checkFiles looks for snapshot files with data that the cluster has not loaded, and logs each one once. Calls must not
 // overlap.
-func (k *keeper) checkFiles() {
-	if k.file == nil || !k.loads || k.settings.Load().Lineage == "" {
+func (rm *rdbManager) checkFiles() {
+	if rm.file == nil || !rm.loadEnabled || rm.settings.Load().Lineage == "" {
 		return
 	}
-	files := k.file.Unloaded(k.lineage())
-	before := k.unloaded.Swap(&files)
+	files := rm.file.Unloaded(rm.lineage())
+	before := rm.unloaded.Swap(&files)
 	for _, f := range files {
 		if before != nil && slices.ContainsFunc(*before, func(old dump.Stored) bool { return old.Path == f.Path }) {
 			continue
 		}
-		k.g.log.Warn("snapshot file holds data that the cluster has not loaded, and will not be overwritten",
+		rm.g.log.Warn("snapshot file holds data that the cluster has not loaded, and will not be overwritten",
 			"file", f.Path, "modified", f.Modified.Format(time.RFC3339),
 			"action", fmt.Sprintf("if you need its data, load it with `troupe import %s`; then move it out of the directory",
 				suggest.Quote(f.Path)))

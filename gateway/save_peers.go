@@ -25,19 +25,19 @@ const (
 var errSaveRequest = errors.New("malformed request about a save")
 
 // hear answers a request of another node. It runs on an event loop.
-func (k *keeper) hear(_ directory.MemberNumber, request []byte, answer func([]byte)) error {
-	if answer == nil || len(request) != 1 {
+func (rm *rdbManager) handleRequest(_ directory.MemberNumber, request []byte, respond func([]byte)) error {
+	if respond == nil || len(request) != 1 {
 		return errSaveRequest
 	}
 	switch request[0] {
 	case requestChanges:
-		answer(binary.LittleEndian.AppendUint64(nil, k.changes()))
+		respond(binary.LittleEndian.AppendUint64(nil, rm.localChanges()))
 	case requestSaveAfterFlush:
-		k.done.Go(func() {
-			if k.wants() && (k.runningSave() != nil || k.file.Exists()) {
-				k.saveAfterFlush()
+		rm.wg.Go(func() {
+			if rm.hasSavePoints() && (rm.runningSave() != nil || rm.file.Exists()) {
+				rm.saveAfterFlush()
 			}
-			answer([]byte{requestSaveAfterFlush})
+			respond([]byte{requestSaveAfterFlush})
 		})
 	default:
 		return errSaveRequest
@@ -46,11 +46,11 @@ func (k *keeper) hear(_ directory.MemberNumber, request []byte, answer func([]by
 }
 
 // missing returns the number of shards that no node serves, as far as this node knows.
-func (k *keeper) missing() (n int) {
-	d := k.g.Node.Env.Topology.Load()
+func (rm *rdbManager) unavailableShards() (n int) {
+	d := rm.g.Node.Env.Topology.Load()
 	for _, a := range d.Assignments {
 		m := d.Member(a.Primary)
-		if m == nil || m.State == directory.Down || a.Primary != d.Self && k.g.peers.Suspected(a.Primary) {
+		if m == nil || m.State == directory.Down || a.Primary != d.Self && rm.g.peers.Suspected(a.Primary) {
 			n++
 		}
 	}
@@ -59,37 +59,37 @@ func (k *keeper) missing() (n int) {
 
 // askOthers sends a request to all other nodes that are not suspected to be down. It returns their responses, which are
 // nil for nodes that did not respond in time.
-func (k *keeper) askOthers(request byte) [][]byte {
-	others := slices.DeleteFunc(k.g.Server.Others(), k.g.peers.Suspected)
+func (rm *rdbManager) queryPeers(request byte) [][]byte {
+	others := slices.DeleteFunc(rm.g.Server.Peers(), rm.g.peers.Suspected)
 	responses := make([][]byte, len(others))
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, n := range others {
-		asking.Go(func() { responses[i], _ = peer.Await(k.ctx, k.g.peers, n, topicSave, []byte{request}) })
+		wg.Go(func() { responses[i], _ = peer.QueryAndWait(rm.ctx, rm.g.peers, n, topicSave, []byte{request}) })
 	}
-	asking.Wait()
+	wg.Wait()
 	return responses
 }
 
 // flushed implements saga.Env.Flushed. With save points, Redis replaces its file before it replies to FLUSHALL, so that
 // a crash cannot bring the keys back. Any node may have a file here, and any node may be the first to start after a
 // crash, so all nodes that have a file replace it.
-func (k *keeper) flushed(call *saga.Call) (beforeReply func(done func())) {
-	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(session.RoleMaster) {
+func (rm *rdbManager) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
+	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(session.RoleUpstream) {
 		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old ones.
 	}
-	if !k.wants() && len(k.g.Server.Others()) == 0 {
+	if !rm.hasSavePoints() && len(rm.g.Server.Peers()) == 0 {
 		return nil
 	}
 	return func(done func()) {
-		k.done.Go(func() {
+		rm.wg.Go(func() {
 			defer done()
 			var own sync.WaitGroup
-			if k.wants() {
-				own.Go(k.saveAfterFlush)
+			if rm.hasSavePoints() {
+				own.Go(rm.saveAfterFlush)
 			}
-			responses := k.askOthers(requestSaveAfterFlush)
-			if slices.ContainsFunc(responses, func(a []byte) bool { return a == nil }) && k.wants() && k.ctx.Err() == nil {
-				k.g.log.Warn("a node has not confirmed its save after FLUSHALL: its snapshot file may hold the deleted keys")
+			responses := rm.queryPeers(requestSaveAfterFlush)
+			if slices.ContainsFunc(responses, func(a []byte) bool { return a == nil }) && rm.hasSavePoints() && rm.ctx.Err() == nil {
+				rm.g.log.Warn("a node has not confirmed its save after FLUSHALL: its snapshot file may hold the deleted keys")
 			}
 			own.Wait()
 		})
@@ -98,19 +98,19 @@ func (k *keeper) flushed(call *saga.Call) (beforeReply func(done func())) {
 
 // saveAfterFlush interrupts the save in progress, whose snapshot may hold the deleted keys, and saves again. A failure
 // is logged and reported like that of any other save.
-func (k *keeper) saveAfterFlush() {
-	begun := k.flushSaves.Load()
-	k.flushing.Lock()
-	defer k.flushing.Unlock()
-	if k.flushSaves.CompareAndSwap(begun, begun+1) { // Otherwise a save has begun and ended since this call.
-		k.stopSaving()
-		_ = k.now(k.ctx)
+func (rm *rdbManager) saveAfterFlush() {
+	begun := rm.flushSaves.Load()
+	rm.flushMu.Lock()
+	defer rm.flushMu.Unlock()
+	if rm.flushSaves.CompareAndSwap(begun, begun+1) { // Otherwise a save has begun and ended since this call.
+		rm.stopSaving()
+		_ = rm.saveAndWait(rm.ctx)
 	}
 }
 
 // changesOfOthers returns the sum of the change counters of the other nodes that respond.
-func (k *keeper) changesOfOthers() (sum uint64) {
-	for _, response := range k.askOthers(requestChanges) {
+func (rm *rdbManager) peerChanges() (sum uint64) {
+	for _, response := range rm.queryPeers(requestChanges) {
 		if len(response) == 8 {
 			sum += binary.LittleEndian.Uint64(response)
 		}
@@ -119,8 +119,8 @@ func (k *keeper) changesOfOthers() (sum uint64) {
 }
 
 // changes returns the sum of the change counters of this node's shards, as of their last tick.
-func (k *keeper) changes() (n uint64) {
-	for _, h := range k.g.Node.Env.Shards {
+func (rm *rdbManager) localChanges() (n uint64) {
+	for _, h := range rm.g.Node.Env.Shards {
 		if h.RemotePrimary() == 0 {
 			n += h.Engine.ChangeCount.Load()
 		}

@@ -226,7 +226,7 @@ func TestNodesThatDoNotAnswer(t *testing.T) {
 		d.Epoch++
 		d.Members = slices.Clone(d.Members)
 		change(&d)
-		nodes[0].Follow(&d)
+		nodes[0].ApplyTopology(&d)
 	}
 	follow(func(d *directory.Topology) { // up, and nobody listens there
 		d.Members = append(d.Members, directory.Member{Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", PeerPort: 1, Incarnation: 1})

@@ -344,13 +344,13 @@ func TestShutdownEndsOneNode(t *testing.T) {
 		t.Error("SHUTDOWN was answered")
 	}
 	select {
-	case <-nodes[1].Ended():
+	case <-nodes[1].Done():
 	case <-time.After(patience):
 		t.Error("the node was not told")
 	}
 	for _, at := range []int{0, 2} {
 		select {
-		case <-nodes[at].Ended():
+		case <-nodes[at].Done():
 			t.Errorf("node %d was told too", at+1)
 		default:
 		}

@@ -53,7 +53,7 @@ func TestShutdownHandsOver(t *testing.T) {
 	}
 
 	go shutdown()
-	<-nodes[1].Ended()
+	<-nodes[1].Done()
 	for i := range keys {
 		if got := clients[2].Get(t.Context(), fmt.Sprint("k", i)).Val(); got != fmt.Sprint(i) {
 			t.Fatalf("k%d is %q", i, got)
@@ -63,7 +63,7 @@ func TestShutdownHandsOver(t *testing.T) {
 		t.Errorf("%d nodes are left", len(st.Nodes))
 	}
 	nodes[2].Shutdown(true)
-	<-nodes[2].Ended()
+	<-nodes[2].Done()
 }
 
 // memberState returns the state of the member with this name, as a client is told.

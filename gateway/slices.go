@@ -10,16 +10,16 @@ import (
 
 // slicesVariable makes commands that handle more than one element leave their event loops, and go on in slices of so many. It is
 // for tests.
-const slicesVariable = "TROUPE_TEST_SLICES"
+const slicesEnvVar = "TROUPE_TEST_SLICES"
 
-func setSlices(env *saga.Env) error {
-	text, is := os.LookupEnv(slicesVariable)
-	if !is {
+func configureTestSlices(env *saga.Env) error {
+	text, ok := os.LookupEnv(slicesEnvVar)
+	if !ok {
 		return nil
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		return fmt.Errorf("%s: %q is no number of elements", slicesVariable, text)
+		return fmt.Errorf("%s: %q is no number of elements", slicesEnvVar, text)
 	}
 	env.Slices = saga.SliceLimits{MaxInline: 1, PerStep: n}
 	return nil

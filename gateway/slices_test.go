@@ -26,8 +26,8 @@ func TestLongCommandsHoldUpNobody(t *testing.T) {
 		for i := range clients {
 			clients[i] = clients[i].WithTimeout(time.Minute)
 		}
-		fill(t, clients[0], c.add, "a", 0, c.all/2)
-		fill(t, clients[0], c.add, "b", c.all/2, c.all/2)
+		addReport(t, clients[0], c.add, "a", 0, c.all/2)
+		addReport(t, clients[0], c.add, "b", c.all/2, c.all/2)
 		for _, store := range c.stores {
 			t.Run(store[0].(string), func(t *testing.T) { alongside(t, clients, store, []any{c.size, store[1]}, int64(c.all)) })
 		}
@@ -79,7 +79,7 @@ func alongside(t *testing.T, clients []*redis.Client, long, size []any, want int
 }
 
 // fill makes a collection of n elements whose names are numbers from first on.
-func fill(t *testing.T, c *redis.Client, add, key string, first, n int) {
+func addReport(t *testing.T, c *redis.Client, add, key string, first, n int) {
 	const together = 10_000
 	for ; n > 0; n, first = n-together, first+together {
 		args := []any{add, key}

@@ -132,7 +132,7 @@ func TestEverySnapshotIsOnePointInTime(t *testing.T) {
 		t.Run(fmt.Sprint(size, "nodes"), func(t *testing.T) {
 			configs, dir := founders(t, size), t.TempDir()
 			configs[0].Dump = gateway.DumpConfig{Dir: dir, Name: "dump.rdb"}
-			nodes, clients := together(t, configs)
+			nodes, clients := maxIdleChunks(t, configs)
 			for _, g := range nodes {
 				defer g.Stop()
 			}
@@ -160,7 +160,7 @@ func TestEverySnapshotIsOnePointInTime(t *testing.T) {
 			eventually(t, "BGSAVE", func() bool { return persistenceField(t, clients[0], "rdb_saves") == "5" })
 			files["BGSAVE"], files["SYNC"] = readDump(), fullSync(t, nodes[size-1])
 			go clients[0].Do(t.Context(), "SHUTDOWN", "SAVE")
-			<-nodes[0].Ended()
+			<-nodes[0].Done()
 			files["SHUTDOWN"] = readDump()
 			for _, c := range clients {
 				c.Close() // A transaction may be waiting for a sealed shard.

@@ -57,11 +57,11 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 		cfg := &c.configs[i]
 		c.logs = append(c.logs, &syncBuffer{})
 		cfg.Logger, cfg.Loops, cfg.Shards = slog.New(slog.NewTextHandler(c.logs[i], nil)), 2, 2*n
-		cfg.Console = gateway.ConsoleConfig{Port: ports[2*n+i], Given: true}
+		cfg.Console = gateway.ConsoleConfig{Port: ports[2*n+i], Explicit: true}
 		cfg.Cluster.Join, cfg.Cluster.GossipPort, cfg.Cluster.ActorPort = join, ports[i], ports[n+i]
 		cfg.Cluster.ReplicationFactor = replicationFactor
 	}
-	c.nodes, c.clients = together(t, c.configs)
+	c.nodes, c.clients = maxIdleChunks(t, c.configs)
 	for _, g := range c.nodes {
 		c.stops = append(c.stops, sync.OnceFunc(g.Stop))
 		t.Cleanup(c.stops[len(c.stops)-1])
@@ -117,7 +117,7 @@ func (c *observedCluster) get(i int, path string) (int, string) {
 
 // finding returns the health finding with this name, as node i sees it, or nil.
 func (c *observedCluster) finding(i int, name string) *health.Finding {
-	found := health.Judge(&health.Cluster{Status: status(c.t, c.clients[i])})
+	found := health.Evaluate(&health.Cluster{Status: status(c.t, c.clients[i])})
 	if at := slices.IndexFunc(found, func(f health.Finding) bool { return f.Name == name }); at >= 0 {
 		return &found[at]
 	}
@@ -135,7 +135,7 @@ func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 		return reported("1") && c.logs[i].contains("kind="+kind) && c.logs[i].contains("acknowledge-loss 1 --host 127.0.0.1 --port")
 	})
 	f := c.finding(i, "data_lost")
-	if f == nil || f.Cure != "TROUPE ACKNOWLEDGE-LOSS 1" {
+	if f == nil || f.Action != "TROUPE ACKNOWLEDGE-LOSS 1" {
 		t.Fatalf("health reports %+v", f)
 	}
 	if err := c.clients[i].Do(t.Context(), "TROUPE", "ACKNOWLEDGE-LOSS", 2).Err(); err == nil {
@@ -169,7 +169,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 			resume()
 
 			if how == "restart" {
-				restarted, _ := together(t, c.configs[primary:primary+1])
+				restarted, _ := maxIdleChunks(t, c.configs[primary:primary+1])
 				t.Cleanup(restarted[0].Stop)
 			} else {
 				c.forget(replica, primary)

@@ -18,13 +18,13 @@ func TestFill(t *testing.T) {
 		},
 	}
 	st := session.StatusOf(d)
-	fill(st, &cluster.Report{
+	addReport(st, &cluster.Report{
 		Heartbeats: []cluster.HeartbeatAge{{Member: 1, Age: 200}, {Member: 9, Age: 1}},
 		Keys:       []int64{10, 5, 3, cluster.Unknown},
 		Moves:      []cluster.Move{{Shard: 1, ID: 7, Phase: "tail", Age: 1000, Keys: 4, Bytes: 99, KeysLeft: 1}, {Shard: 3, ID: 6}},
 	}, 50_000)
-	if st.Nodes[0].Heard != 49_800 || st.Nodes[1].Heard != 0 {
-		t.Errorf("heard at %d and %d", st.Nodes[0].Heard, st.Nodes[1].Heard)
+	if st.Nodes[0].LastHeartbeat != 49_800 || st.Nodes[1].LastHeartbeat != 0 {
+		t.Errorf("heard at %d and %d", st.Nodes[0].LastHeartbeat, st.Nodes[1].LastHeartbeat)
 	}
 	if st.Nodes[0].Keys != 15 || st.Nodes[1].Keys != session.Unknown || st.Nodes[2].Keys != 0 {
 		t.Errorf("keys %d, %d, %d", st.Nodes[0].Keys, st.Nodes[1].Keys, st.Nodes[2].Keys)

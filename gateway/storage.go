@@ -35,26 +35,26 @@ type storage struct {
 	store  *persist.Store // nil: the data is in memory only
 	logger *slog.Logger
 	// settings are the present ones.
-	settings atomic.Pointer[settings.LogSettings]
-	end      func() // of what else reads the log, may be nil
+	settings  atomic.Pointer[settings.LogSettings]
+	stopDelay func() // of what else reads the log, may be nil
 	// partners have copies of the shards, and this node has copies of theirs; nil: it is in no cluster.
-	replication *partner.Partners
-	links       links
+	replication *partner.Manager
+	redisSync   redisSync
 
 	ctx       context.Context
 	rewriting atomic.Bool // of all shards; or they will be at once
 	cancel    context.CancelFunc
-	done      sync.WaitGroup
+	wg        sync.WaitGroup
 
 	// nextExpiry is the log position from which expireOutcomes is due again.
 	nextExpiry atomic.Uint64
 	pruning    atomic.Bool // pruneSetAside is at work, or has finished
 
 	mu            sync.Mutex
-	found         *persist.Restored // what the last process has left, as far as no shard has taken it
+	restored      *persist.Restored // what the last process has left, as far as no shard has taken it
 	recoveredTxns *coordinator.RecoveredTxns
-	lock          *disk.OS
-	power         power
+	fs            *disk.OS
+	durability    durability
 }
 
 const (
@@ -63,12 +63,12 @@ const (
 	// copiesDir is that with its copies of other nodes' shards.
 	replicasDir = "copies"
 	// setAsideDir begins the name that dataDir gets when the cluster has given up the data.
-	setAsideDir = "data-given-up-"
+	setAsidePrefix = "data-given-up-"
 )
 
 // delayVariable makes a node have a log that is safe only so long after each change, as if
 // that had to reach a disk or another node. With 0 it is safe at once. It is for tests.
-const delayVariable = "TROUPE_TEST_LOG_DELAY"
+const logDelayEnvVar = "TROUPE_TEST_LOG_DELAY"
 
 func (s *storage) open(cfg *Config) error {
 	s.logger = cfg.Logger
@@ -82,7 +82,7 @@ func (s *storage) open(cfg *Config) error {
 			return errLogIgnored(cfg.Cluster.Dir)
 		}
 	}
-	text, delayed := os.LookupEnv(delayVariable)
+	text, delayed := os.LookupEnv(logDelayEnvVar)
 	if cfg.Cluster == nil && !delayed {
 		return nil
 	}
@@ -94,9 +94,9 @@ func (s *storage) open(cfg *Config) error {
 	}
 	delay, err := time.ParseDuration(text)
 	if err != nil {
-		return fmt.Errorf("%s: %w", delayVariable, err)
+		return fmt.Errorf("%s: %w", logDelayEnvVar, err)
 	}
-	s.end = s.log.AddDelayedReader(delay)
+	s.stopDelay = s.log.AddDelayedReader(delay)
 	return nil
 }
 
@@ -125,20 +125,20 @@ func (s *storage) restore(progress func(string), outcomes func() []changelog.Sag
 	if err != nil {
 		return fmt.Errorf("--dir %s: %w", s.dir, err)
 	}
-	s.lock = fs
-	s.power.begin(s)
-	s.power.options = persist.Options{
-		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full, AwaitRecoveryPoint: s.power.marks.AwaitNewPoint, KeepHandedOff: true,
+	s.fs = fs
+	s.durability.init(s)
+	s.durability.options = persist.Options{
+		Log: s.log, Makers: shard.Makers(), Logger: s.logger, Outcomes: outcomes, Full: full, AwaitRecoveryPoint: s.durability.recovery.AwaitNewPoint, KeepHandedOff: true,
 		Progress: func(done int64) { progress(fmt.Sprintf("reading its data from the disk: %d MB", done>>20)) },
 	}
-	return s.read()
+	return s.load()
 }
 
 // read reads the node's data, and starts to write.
-func (s *storage) read() error {
-	o, origins := s.power.options, partner.Origins{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
+func (s *storage) load() error {
+	o, origins := s.durability.options, partner.BaseLoader{Dir: filepath.Join(s.dir, replicasDir), Logger: s.logger}
 	defer origins.Close()
-	o.FS, o.Policy, o.PromotedData = s.lock, s.power.policy(), origins.Former
+	o.FS, o.Policy, o.PromotedData = s.fs, s.durability.policy(), origins.Base
 	store, found, err := persist.Open(o)
 	switch {
 	case errors.Is(err, persist.ErrCorrupt):
@@ -148,19 +148,19 @@ func (s *storage) read() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.store, s.found = store, found
+	s.store, s.restored = store, found
 	if s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &found.State); err != nil {
 		return fmt.Errorf("the data in %s: %w", filepath.Join(s.dir, dataDir), err)
 	}
 	found.Outcomes = nil // s.past has those that are needed.
-	if s.found.TruncatedBytes > 0 {
-		s.logger.Warn("the end of the log on the disk was not finished, as the machine or the process had died: it was cut off", "bytes", s.found.TruncatedBytes)
+	if s.restored.TruncatedBytes > 0 {
+		s.logger.Warn("the end of the log on the disk was not finished, as the machine or the process had died: it was cut off", "bytes", s.restored.TruncatedBytes)
 	}
 	return nil
 }
 
 // Repair makes the data in a node's --dir readable again, see persist.Repair. With look it only tells what is damaged.
-func Repair(dir string, look bool) ([]persist.Damage, error) {
+func Repair(dir string, dryRun bool) ([]persist.Damage, error) {
 	if _, err := os.Stat(filepath.Join(dir, dataDir)); err != nil {
 		return nil, fmt.Errorf("%s has no data of a node: %w", dir, err)
 	}
@@ -172,21 +172,21 @@ func Repair(dir string, look bool) ([]persist.Damage, error) {
 		return nil, err
 	}
 	defer fs.Close()
-	return persist.Repair(fs, look)
+	return persist.Repair(fs, dryRun)
 }
 
 // take returns what the disk has of a shard. It is coordinator.Options.Kept.
-func (s *storage) take(shard int) coordinator.RecoveredShard {
+func (s *storage) takeShard(shard int) coordinator.RecoveredShard {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.found == nil {
+	if s.restored == nil {
 		return coordinator.RecoveredShard{}
 	}
-	d, ok := s.found.Shards[shard]
+	d, ok := s.restored.Shards[shard]
 	if !ok {
 		return coordinator.RecoveredShard{}
 	}
-	delete(s.found.Shards, shard)
+	delete(s.restored.Shards, shard)
 	return coordinator.RecoveredShard{StoredShard: directory.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: s.recoveredTxns}
 }
 
@@ -194,25 +194,25 @@ func (s *storage) take(shard int) coordinator.RecoveredShard {
 func (s *storage) ID() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.found.ID
+	return s.restored.ID
 }
 
 // Kept implements cluster.Disk.
 func (s *storage) StoredShards() (all []directory.StoredShard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, d := range s.found.Shards { // the order has no effect
+	for i, d := range s.restored.Shards { // the order has no effect
 		all = append(all, directory.StoredShard{Shard: i, Epoch: d.Epoch, MoveID: d.Move})
 	}
 	return all
 }
 
 // SetAside implements cluster.Disk.
-func (s *storage) MoveAside() (where string, err error) {
+func (s *storage) MoveAside() (path string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	where = filepath.Join(s.dir, setAsideDir+strconv.FormatInt(time.Now().UnixMilli(), 10))
-	if err := os.Rename(filepath.Join(s.dir, dataDir), where); err != nil {
+	path = filepath.Join(s.dir, setAsidePrefix+strconv.FormatInt(time.Now().UnixMilli(), 10))
+	if err := os.Rename(filepath.Join(s.dir, dataDir), path); err != nil {
 		return "", err
 	}
 	fs, err := disk.OpenOS(filepath.Join(s.dir, dataDir))
@@ -223,15 +223,15 @@ func (s *storage) MoveAside() (where string, err error) {
 	if err != nil {
 		return "", errors.Join(err, fs.Close())
 	}
-	s.found.Close()
-	s.found = &persist.Restored{ID: id}
-	s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &s.found.State)
-	err = errors.Join(err, s.lock.Close())
-	s.lock = fs
-	if err := persist.ReleaseReserved(where); err != nil {
-		s.logger.Warn("cannot release reserved disk space", "directory", where, "error", err)
+	s.restored.Close()
+	s.restored = &persist.Restored{ID: id}
+	s.recoveredTxns, err = coordinator.NewRecoveredTxns(0, &s.restored.State)
+	err = errors.Join(err, s.fs.Close())
+	s.fs = fs
+	if err := persist.ReleaseReserved(path); err != nil {
+		s.logger.Warn("cannot release reserved disk space", "directory", path, "error", err)
 	}
-	return where, err
+	return path, err
 }
 
 // sync makes durable what is in the log. It does nothing for a node without a directory.
@@ -244,38 +244,38 @@ func (s *storage) sync() error {
 }
 
 // empty tells whether the disk has no data of any shard.
-func (s *storage) empty() bool { return s.store == nil || len(s.found.Shards) == 0 }
+func (s *storage) empty() bool { return s.store == nil || len(s.restored.Shards) == 0 }
 
 // bring makes data that of the node's shards, under these epochs, as if the last process had left it.
-func (s *storage) bring(data []*keyspace.Keyspace, epochs []uint64) error {
+func (s *storage) importShards(data []*keyspace.Keyspace, epochs []uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, ks := range data {
 		s.log.LogShardData(i, epochs[i], ks)
-		s.found.Shards[i] = replay.Shard{Epoch: epochs[i], KS: ks}
+		s.restored.Shards[i] = replay.Shard{Epoch: epochs[i], KS: ks}
 	}
 	return s.store.Sync()
 }
 
 // obey takes the settings of the log.
-func (s *storage) obey(l *settings.LogSettings) {
+func (s *storage) applySettings(l *settings.LogSettings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.settings.Swap(l); old != nil && *old != *l && s.dir == "" && s.logger != nil {
 		s.logger.Warn("appendfsync and auto-aof-rewrite-* have no effect on this node, because appendonly is no")
 	}
 	if s.store != nil {
-		s.store.SetPolicy(policies[l.Sync])
+		s.store.SetPolicy(syncPolicies[l.Sync])
 	}
 }
 
 // policies are the values of appendfsync.
-var policies = map[string]persist.Policy{"everysec": persist.EverySecond, "always": persist.Always, "no": persist.Never}
+var syncPolicies = map[string]persist.Policy{"everysec": persist.EverySecond, "always": persist.Always, "no": persist.Never}
 
 // checkpoint makes checkpoints of the shards if the log has become long.
-func (s *storage) checkpoint(shards []*shard.Handle, load func() uint64) {
-	if l := s.settings.Load(); s.store != nil && s.store.CheckpointDue(l.Growth, l.Least) {
-		s.rewrite(shards, load)
+func (s *storage) checkpointIfDue(shards []*shard.Handle, commandCount func() uint64) {
+	if l := s.settings.Load(); s.store != nil && s.store.CheckpointDue(l.GrowthPercent, l.MinBytes) {
+		s.startCheckpoint(shards, commandCount)
 	}
 }
 
@@ -297,24 +297,24 @@ func (s *storage) expireOutcomes() {
 	if s.log.Last() < max(next, expireOutcomesAfter) || !s.nextExpiry.CompareAndSwap(next, math.MaxUint64) {
 		return
 	}
-	s.done.Go(func() {
-		cost := s.log.ExpireOutcomes(s.power.options.Outcomes)
+	s.wg.Go(func() {
+		cost := s.log.ExpireOutcomes(s.durability.options.Outcomes)
 		s.log.Flush()
 		s.nextExpiry.Store(s.log.Last() + max(expireOutcomesAfter, expiryCostFactor*cost))
 	})
 }
 
 // rewrite makes checkpoints of the shards, so that the log before them is not needed any more, unless that is under way.
-func (s *storage) rewrite(shards []*shard.Handle, load func() uint64) bool {
+func (s *storage) startCheckpoint(shards []*shard.Handle, commandCount func() uint64) bool {
 	if s.store == nil {
 		return true
 	}
 	if !s.rewriting.CompareAndSwap(false, true) {
 		return false
 	}
-	s.done.Go(func() {
+	s.wg.Go(func() {
 		defer s.rewriting.Store(false)
-		if err := s.store.Checkpoint(s.ctx, shards, load); err != nil && s.ctx.Err() == nil && !errors.Is(err, persist.ErrRunning) {
+		if err := s.store.Checkpoint(s.ctx, shards, commandCount); err != nil && s.ctx.Err() == nil && !errors.Is(err, persist.ErrRunning) {
 			s.logger.Error("checkpoints of the shards could not be made: the log on the disk goes on growing", "error", err)
 		}
 	})
@@ -337,20 +337,20 @@ func (s *storage) stop() {
 	if s.cancel != nil {
 		s.cancel()
 	}
-	s.done.Wait()
+	s.wg.Wait()
 }
 
 // close ends the storage, after the shards.
 func (s *storage) close() {
 	if s.store != nil {
-		if err := s.power.close(); err != nil {
+		if err := s.durability.close(); err != nil {
 			s.logger.Error("the end of the log could not be written to the disk", "error", err)
 		}
 	}
-	if s.lock != nil {
-		_ = s.lock.Close()
+	if s.fs != nil {
+		_ = s.fs.Close()
 	}
-	if s.end != nil {
-		s.end()
+	if s.stopDelay != nil {
+		s.stopDelay()
 	}
 }

@@ -19,7 +19,7 @@ import (
 const maxSetAside = 2
 
 // setAside is a data directory that was moved aside.
-type setAside struct {
+type setAsideDirectory struct {
 	path    string
 	created time.Time
 	// redundant is true if the shards in it were failed over, and no shard has lost data since it was created.
@@ -27,21 +27,21 @@ type setAside struct {
 }
 
 // listSetAside returns the directories in the order in which they may be removed: redundant ones first, then by age.
-func listSetAside(dir string, d *directory.Topology) (all []setAside) {
+func listSetAside(dir string, d *directory.Topology) (all []setAsideDirectory) {
 	entries, _ := os.ReadDir(dir) // A directory that cannot be listed cannot be cleaned either.
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		created, ok := persist.Created(path)
-		if !ok || !strings.HasPrefix(e.Name(), setAsideDir) {
+		if !ok || !strings.HasPrefix(e.Name(), setAsidePrefix) {
 			continue
 		}
 		since := created.UnixMilli()
 		failover := func(t directory.Failover) bool { return t.From == d.Self && t.At >= since }
 		loss := func(a directory.Assignment) bool { return a.LostAt >= since }
 		redundant := slices.ContainsFunc(d.Failovers, failover) && !slices.ContainsFunc(d.Assignments, loss)
-		all = append(all, setAside{path, created, redundant})
+		all = append(all, setAsideDirectory{path, created, redundant})
 	}
-	slices.SortFunc(all, func(a, b setAside) int {
+	slices.SortFunc(all, func(a, b setAsideDirectory) int {
 		switch {
 		case a.redundant == b.redundant:
 			return cmp.Or(a.created.Compare(b.created), cmp.Compare(a.path, b.path))
@@ -59,7 +59,7 @@ func (s *storage) pruneSetAside(d *directory.Topology) {
 	if s.dir == "" || d.LocalMember() == nil || !s.pruning.CompareAndSwap(false, true) {
 		return
 	}
-	s.done.Go(func() {
+	s.wg.Go(func() {
 		all, waiting := listSetAside(s.dir, d), false
 		for i, old := range all {
 			if len(all)-i <= maxSetAside && (!old.redundant || d.ReplicationFactor > 1 && d.FaultTolerance() == 0) {

@@ -34,7 +34,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 	const reserved, keepSize = 16 << 20, 1
 	configs, dir := founders(t, 1), t.TempDir()
 	configs[0].Cluster.Dir = dir
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	mustDo(t, clients[0], "SET", "k", "v")
 	nodes[0].Stop()
 	// A process that is killed leaves its reservation behind.
@@ -46,7 +46,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 	if err := syscall.Fallocate(int(segment.Fd()), keepSize, 0, reserved); err != nil {
 		t.Skip("this file system cannot reserve space:", err)
 	}
-	nodes, clients = together(t, configs)
+	nodes, clients = maxIdleChunks(t, configs)
 	mustDo(t, clients[0], "GET", "k")
 	nodes[0].Stop()
 	if n := allocated(filepath.Join(dir, "data")); n > reserved/2 {
@@ -60,7 +60,7 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	for i := range configs {
 		configs[i].Cluster.Dir = t.TempDir()
 	}
-	nodes, clients := together(t, configs)
+	nodes, clients := maxIdleChunks(t, configs)
 	defer nodes[0].Stop()
 	defer nodes[1].Stop()
 	mustDo(t, clients[0], "SET", "k", "v")
@@ -80,7 +80,7 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	})
 	var said told
 	configs[2].Progress = said.say
-	nodes, _ = together(t, configs[2:])
+	nodes, _ = maxIdleChunks(t, configs[2:])
 	defer nodes[0].Stop()
 	eventually(t, "the removal of the old data", func() bool {
 		left, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-given-up-*"))
@@ -102,7 +102,7 @@ func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	nodes, _ := together(t, configs)
+	nodes, _ := maxIdleChunks(t, configs)
 	eventually(t, "the removal of the oldest directories", func() bool {
 		_, err := os.Stat(aside(1))
 		return err != nil

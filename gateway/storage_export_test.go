@@ -11,7 +11,7 @@ func (g *Gateway) Log() *changelog.Log { return g.storage.log }
 
 // TakeCopy ends the copy that the node has of another process's shards.
 func (g *Gateway) TakeCopy(of directory.IncarnationID) (*replay.State, error) {
-	return g.storage.replication.Take(of)
+	return g.storage.replication.Promote(of)
 }
 
 // RememberedOutcomes returns the number of finished transactions that a node remembers.

@@ -20,17 +20,17 @@ type PeerTLS struct {
 }
 
 // openStreams makes the streams to other nodes, which are dialled once there are any.
-func (g *Gateway) initPeers(cfg *Config, riders peer.Riders) {
+func (g *Gateway) initPeers(cfg *Config, piggybacker peer.Piggybacker) {
 	o := peer.Options{
 		Env: g.Node.Env, Sagas: g.sagas, LoopOf: session.LoopOf, Logger: cfg.Logger,
-		Gate:  func(flags command.Flag) reply.Error { return g.Server.Scarce(flags) },
-		User:  func(name string) *acl.User { return g.Server.Limits.Load().Users.Find(name) },
-		Ready: g.Server.KnowsCall, Riders: riders,
-		Called: func(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
+		CheckCommand: func(flags command.Flag) reply.Error { return g.Server.CheckForwarded(flags) },
+		User:         func(name string) *acl.User { return g.Server.Limits.Load().Users.Find(name) },
+		HasScript:    g.Server.HasScriptFor, Piggybacker: piggybacker,
+		EncodeScriptCalls: func(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
 			return g.Server.EncodeScriptCalls(dst, calls)
 		},
-		Recovered: g.Server.Recovered, Fenced: g.Server.Fenced,
-		Log: func(from *directory.Member, c net.Conn) {
+		OnPanic: g.Server.RecordPanic, Fenced: g.Server.Fenced,
+		AcceptReplication: func(from *directory.Member, c net.Conn) {
 			if p := g.storage.replication; p != nil {
 				p.Accept(from, c)
 			} else {
@@ -42,38 +42,38 @@ func (g *Gateway) initPeers(cfg *Config, riders peer.Riders) {
 		o.Secret = cfg.Cluster.Secret
 	}
 	if t := cfg.PeerTLS; t != nil {
-		o.Client, o.Server = t.Client, t.Server
+		o.ClientTLS, o.ServerTLS = t.Client, t.Server
 	}
 	g.peers = peer.New(o)
 	g.Server.AttachPeerNet(g.peers)
-	g.movers = newMovers(g)
-	g.peers.Listen(topicSave, g.keeper.hear)
-	g.peers.Listen(topicRoom, g.memoryListener())
+	g.movers = newMoveManager(g)
+	g.peers.Listen(topicSave, g.rdb.handleRequest)
+	g.peers.Listen(topicMemory, g.memoryListener())
 	g.sagas.SetPeers(g.peers)
 }
 
 // Follow makes the node follow a newer directory. Calls must not overlap.
-func (g *Gateway) Follow(d *directory.Topology) {
+func (g *Gateway) ApplyTopology(d *directory.Topology) {
 	before := g.Node.Env.Topology.Load()
-	if p, was, is := g.storage.replication, before.LocalMember(), d.LocalMember(); p != nil && d.Epoch > before.Epoch && was != nil && (is == nil || is.IncarnationID != was.IncarnationID) {
+	if p, prev, cur := g.storage.replication, before.LocalMember(), d.LocalMember(); p != nil && d.Epoch > before.Epoch && prev != nil && (cur == nil || cur.IncarnationID != prev.IncarnationID) {
 		p.CloseLinks()
 	}
 	if g.Node.ApplyTopology(d) {
-		g.storage.power.follow(before, d)
-		g.hub.Follow(d)
-		g.Server.Copies.Follow(d)
+		g.storage.durability.applyTopology(before, d)
+		g.hub.ApplyTopology(d)
+		g.Server.Tracker.ApplyTopology(d)
 		g.peers.Update(d)
-		g.movers.follow(d)
-		g.Server.Relocated(before, d)
+		g.movers.applyTopology(d)
+		g.Server.TopologyChanged(before, d)
 		g.sagas.Resend()
 		if p := g.storage.replication; p != nil {
-			p.Follow(d)
+			p.ApplyTopology(d)
 		}
 	}
 }
 
 // Joined tells whether there is a stream to a member, or it is this node.
-func (g *Gateway) Joined(number directory.MemberNumber) bool {
+func (g *Gateway) Connected(number directory.MemberNumber) bool {
 	return number == g.Node.Env.Topology.Load().Self || g.peers.Reachable(number)
 }
 

@@ -9,7 +9,7 @@ import (
 
 // clientTarget returns the address at which a client reaches this node, and the files that it needs for TLS. It
 // prefers a port without TLS, because that needs no files.
-func clientTarget(l *Listening, cfg *Config) suggest.Target {
+func clientTarget(l *ListenInfo, cfg *Config) suggest.Target {
 	if l.Port == 0 && l.TLSPort == 0 {
 		return suggest.Target{Socket: l.Socket}
 	}
@@ -36,9 +36,9 @@ func (g *Gateway) Target() suggest.Target {
 }
 
 // completing returns a function that completes the suggested commands in a message before it calls say.
-func (g *Gateway) completing(say func(string)) func(string) {
-	if say == nil {
+func (g *Gateway) withTarget(notify func(string)) func(string) {
+	if notify == nil {
 		return nil
 	}
-	return func(text string) { say(g.Target().Complete(text)) }
+	return func(text string) { notify(g.Target().Complete(text)) }
 }

@@ -226,11 +226,11 @@ func TestCopiesEqualTheData(t *testing.T) {
 	s.settle()
 	for i, c := range caches {
 		until(t, "all copies are up to date", func() bool {
-			why := c.outdated(s.clients[(i+1)%3])
-			if why != "" {
+			reason := c.outdated(s.clients[(i+1)%3])
+			if reason != "" {
 				time.Sleep(10 * time.Millisecond)
 			}
-			return why == ""
+			return reason == ""
 		})
 		c.mu.Lock()
 		t.Logf("%d copies at the end, told %d times", len(c.copies), c.told)

@@ -20,7 +20,7 @@ type UsersConfig struct {
 	Lines []string // each a name and its rules, as behind the directive user
 }
 
-func (c *UsersConfig) given() bool { return c.File != "" || len(c.Lines) > 0 }
+func (c *UsersConfig) isSet() bool { return c.File != "" || len(c.Lines) > 0 }
 
 // load replaces the users of a draft by these.
 func (c *UsersConfig) load(d *acl.Draft) error {
@@ -38,8 +38,8 @@ func (c *UsersConfig) load(d *acl.Draft) error {
 }
 
 // start puts the users into force on a node that knows no cluster yet.
-func (c *UsersConfig) start(srv *session.Server) error {
-	if !c.given() {
+func (c *UsersConfig) apply(srv *session.Server) error {
+	if !c.isSet() {
 		return nil
 	}
 	return conn.ChangeUsers(context.Background(), srv, func(d *acl.Draft) error {
@@ -52,32 +52,32 @@ func (c *UsersConfig) start(srv *session.Server) error {
 }
 
 // foundingUsers returns the settings that give a new cluster the node's users.
-func foundingUsers(srv *session.Server) []string {
+func initialUserSettings(srv *session.Server) []string {
 	if users := srv.Limits.Load().Users; users.Epoch > 0 {
-		return settings.OfUsers(users.Stored)
+		return settings.UserSettings(users.Stored)
 	}
 	return nil
 }
 
 // usersWait is how long a node that starts waits for the catalog to take its users.
-const usersWait = 30 * time.Second
+const usersTimeout = 30 * time.Second
 
 // reconcile decides whose users hold once the node is a member. Its own do if the cluster has none, or no other member.
 // Otherwise the cluster's stay: an old file on one machine must not bring back a user that was deleted.
 func (c *UsersConfig) reconcile(g *Gateway) error {
-	if !c.given() {
+	if !c.isSet() {
 		return nil
 	}
-	theirs, own := conn.DraftUsers(g.Server)
-	if err := c.load(own); err != nil || own.File() == theirs.File() {
+	clusterUsers, own := conn.DraftUsers(g.Server)
+	if err := c.load(own); err != nil || own.File() == clusterUsers.File() {
 		return err
 	}
-	if theirs.Epoch > 0 && len(g.member.Topology().Members) > 1 {
+	if clusterUsers.Epoch > 0 && len(g.member.Topology().Members) > 1 {
 		g.log.Warn("this node was started with other users than its cluster has, and obeys the cluster's: " +
 			"ACL LIST shows them, ACL SAVE writes them to the aclfile, ACL LOAD replaces them by the file's")
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), usersWait)
+	ctx, cancel := context.WithTimeout(context.Background(), usersTimeout)
 	defer cancel()
 	if err := conn.ChangeUsers(ctx, g.Server, c.load); err != nil {
 		return fmt.Errorf("the cluster does not take the users of --user or --aclfile: %w", err)
@@ -92,13 +92,13 @@ func (m *member) SwapSettings(ctx context.Context, before, after []string) (bool
 }
 
 // users returns the users that are stored, and whether they differ from the last ones.
-func (m *machine) users(stored acl.Stored) (users *acl.Users, changed bool) {
-	if l := m.Server.Limits.Load(); l != nil && l.Users.Stored == stored {
+func (a *settingsApplier) loadUsers(stored acl.Stored) (users *acl.Users, changed bool) {
+	if l := a.Server.Limits.Load(); l != nil && l.Users.Stored == stored {
 		return l.Users, false
 	}
-	users, err := acl.Read(m.Server.Table, stored)
+	users, err := acl.Read(a.Server.Table, stored)
 	if err != nil {
-		m.log.Error("this version cannot read some of the cluster's users: they may do nothing on this node", "error", err)
+		a.log.Error("this version cannot read some of the cluster's users: they may do nothing on this node", "error", err)
 	}
 	return users, true
 }

@@ -78,7 +78,7 @@ func TestUsersOfACluster(t *testing.T) {
 		configs[i].Cluster.Expect = 2
 		configs[i].Users.File = aclFile(t, "user default off\nuser admin on >a ~* &* +@all\nuser old on >o +@all\n")
 	}
-	nodes, _ := together(t, configs[:2])
+	nodes, _ := maxIdleChunks(t, configs[:2])
 	t.Cleanup(nodes[0].Stop)
 	t.Cleanup(nodes[1].Stop)
 	admin := visit(t, nodes[0], "admin", "a")
@@ -86,7 +86,7 @@ func TestUsersOfACluster(t *testing.T) {
 	admin.expect("ACL SETUSER app on >p ~app:* &news +@all", "OK")
 
 	configs[2].Cluster.Expect = 0
-	late, _ := together(t, configs[2:])
+	late, _ := maxIdleChunks(t, configs[2:])
 	t.Cleanup(late[0].Stop)
 	nodes = append(nodes, late[0])
 	first := visit(t, late[0]) // its file is out of date
@@ -192,7 +192,7 @@ func TestUsersOverARestart(t *testing.T) {
 		{[]string{"given on"}, "ACL USERS", "default given"},
 	} {
 		cfg.Users.Lines = run.users
-		nodes, _ := together(t, []gateway.Config{cfg})
+		nodes, _ := maxIdleChunks(t, []gateway.Config{cfg})
 		visit(t, nodes[0]).expect(run.line, run.want)
 		nodes[0].Stop()
 	}

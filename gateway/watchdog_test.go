@@ -57,7 +57,7 @@ func TestSingleNodeRecoversFromStall(t *testing.T) {
 	c.nodes[0].Node.Env.Shards[0].Send(shard.Func(func(*engine.Engine) { <-resumed }))
 	eventually(t, "the stall in the status", func() bool {
 		f := c.finding(0, "node_stalled")
-		return f != nil && strings.Contains(f.Say, "shard 0")
+		return f != nil && strings.Contains(f.Summary, "shard 0")
 	})
 	c.awaitReady(0, http.StatusServiceUnavailable)
 

@@ -18,20 +18,20 @@ var errWitness = errors.New("a witness has no keys")
 
 // bow ends a witness's part in the cluster. With a --dir it stays a member. There is nothing that could be lost, so it ends also if
 // nobody answers.
-func (s *shutdown) bow(asked context.Context, m *member) error {
-	ctx, cancel := context.WithTimeout(asked, switchoverTimeout)
+func (s *shutdown) leaveAsWitness(parent context.Context, m *member) error {
+	ctx, cancel := context.WithTimeout(parent, switchoverTimeout)
 	defer cancel()
 	var err error
 	if s.g.member.dir == "" {
 		err = m.Leave(ctx, false)
-	} else if err = m.Cluster.BeginGracefulRestart(ctx); asked.Err() == nil {
+	} else if err = m.Cluster.BeginGracefulRestart(ctx); parent.Err() == nil {
 		err = errors.Join(err, m.Cluster.AnnounceShutdown())
 	}
-	if asked.Err() != nil {
+	if parent.Err() != nil {
 		return err // the shutdown was aborted
 	}
 	s.g.refuseClients()
-	s.g.Server.Dismiss()
+	s.g.Server.DrainClients()
 	return errWitness
 }
 
@@ -58,7 +58,7 @@ func (g *Gateway) QuorumWarning() string {
 }
 
 // witnesses tells whether this node is one.
-func witnesses(d *directory.Topology) bool {
+func isWitness(d *directory.Topology) bool {
 	me := d.LocalMember()
 	return me != nil && me.Witness
 }

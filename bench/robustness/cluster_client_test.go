@@ -97,7 +97,7 @@ func goRedisOfClusters(t *testing.T, cl *cluster) {
 		equal(t, "set", "OK")(c.Set(ctx, key, i, 0).Result())
 		owner := st.Node(st.Shards[int(slot.Of([]byte(key)))*len(st.Shards)/slots].Primary)
 		master, err := c.MasterForKey(ctx, key)
-		if want := net.JoinHostPort(owner.Host, strconv.Itoa(owner.SlotsPort)); err != nil || master.Options().Addr != want {
+		if want := net.JoinHostPort(owner.Host, strconv.Itoa(owner.ClusterModePort)); err != nil || master.Options().Addr != want {
 			t.Fatalf("%s is sent to %v %v, its owner is %s", key, master, err, want)
 		}
 	}

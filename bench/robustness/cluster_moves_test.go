@@ -132,7 +132,7 @@ func (c *cluster) awaitEmpty(from, drained *node) {
 	c.await(drained.name+" is empty", func() string {
 		st := from.view()
 		m := memberOf(st, drained.name)
-		if m == nil || m.State != "leaving" || !st.Emptied(m) {
+		if m == nil || m.State != "leaving" || !st.Drained(m) {
 			return fmt.Sprintf("%+v", m)
 		}
 		return ""

@@ -55,8 +55,8 @@ func inForceOrNamed(t *testing.T, path, said string, ours, theirs map[string]str
 		t.Fatal(err)
 	}
 	for _, d := range directives {
-		if ours[d.Name] != theirs[d.Name] && !strings.Contains(said, d.Where()+": ") && !slices.Contains(but, d.Name) {
-			t.Errorf("%s: %s is %q, and %q in Redis", d.Where(), d.Name, ours[d.Name], theirs[d.Name])
+		if ours[d.Name] != theirs[d.Name] && !strings.Contains(said, d.Location()+": ") && !slices.Contains(but, d.Name) {
+			t.Errorf("%s: %s is %q, and %q in Redis", d.Location(), d.Name, ours[d.Name], theirs[d.Name])
 		}
 	}
 }

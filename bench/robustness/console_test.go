@@ -23,7 +23,7 @@ func (n *node) page() string {
 	if err := json.Unmarshal([]byte(n.order("TROUPE", "FIGURES", "1", fmt.Sprint(time.Now().Unix()))), &all); err != nil {
 		n.c.t.Fatal(err)
 	}
-	return fmt.Sprintf("http://%s:%d", n.host, all[0].Console)
+	return fmt.Sprintf("http://%s:%d", n.host, all[0].ConsolePort)
 }
 
 // TestConsoleSaysWhatIsWrong: the page's first line is the answer, from any node, and a person needs to do nothing for it.

@@ -223,7 +223,7 @@ func lacksCopies(st *session.ClusterStatus) string {
 		}
 	}
 	for i := range st.Shards {
-		if st.Shards[i].Bare {
+		if st.Shards[i].UnderReplicated {
 			return fmt.Sprintf("shard %d has one copy", i)
 		}
 	}

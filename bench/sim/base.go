@@ -230,7 +230,7 @@ func (p *process) handleResponse(b []byte) {
 		p.w.fail("an answer does not come through: %v", err)
 		return
 	}
-	p.turn(func() { p.sagas.TakeOn(p, parsed) })
+	p.turn(func() { p.sagas.HandleResponseOn(p, parsed) })
 }
 
 // RemoveWaiter implements coordinator.Peers.

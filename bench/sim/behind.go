@@ -149,13 +149,13 @@ func (r *replica) awaitApplied(count *int) {
 type estate struct{ *replica }
 
 // With implements takeover.Copy.
-func (e estate) With(f func(takeover.Log)) {
+func (e estate) WithLog(f func(takeover.Log)) {
 	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
-	e.replica.With(f)
+	e.replica.WithLog(f)
 }
 
 // End implements takeover.Copy.
-func (e estate) End() (*replay.State, error) {
+func (e estate) Finish() (*replay.State, error) {
 	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
-	return e.replica.End()
+	return e.replica.Finish()
 }

@@ -63,7 +63,7 @@ func (c *client) block(o *op, call *saga.Call, b *saga.Blocked) {
 			p.submitted[again] = served
 			begin(db, key, position)
 		}
-		p.sagas.Await(b.Waiter)
+		p.sagas.RegisterWaiter(b.Waiter)
 	}
 	c.w.after(c.blockTime(), func() { c.timeUp(mine) })
 	if epochs := p.epochs(); c.outdated(epochs, o.epochs) {

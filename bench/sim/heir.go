@@ -71,7 +71,7 @@ func (p *process) stepDown() {
 func (p *process) freeReplicas() {
 	d := p.env.Topology.Load()
 	for of, was := range p.w.arbiter.run { // the order has no effect
-		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !takeover.Needed(d, of) && !takeover.Recalled(d, of) {
+		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !takeover.Needed(d, of) && !takeover.HoldsOutcomes(d, of) {
 			r.end().Close()
 		}
 	}
@@ -97,7 +97,7 @@ func (p *process) promoteFrom(of directory.IncarnationID) *replay.State {
 		used = append(used, c)
 		return estate{c}
 	}
-	all, err := takeover.Take(p.env.Topology.Load(), of, estate{r}, copies, links)
+	all, err := takeover.Promote(p.env.Topology.Load(), of, estate{r}, copies, links)
 	if err != nil && !p.dead {
 		w.fail("node %d cannot take over from process %d: %v", p.number, of, err)
 	}
@@ -170,14 +170,14 @@ func (r *replica) Freeze() bool {
 }
 
 // With implements takeover.Copy.
-func (r *replica) With(f func(takeover.Log)) {
+func (r *replica) WithLog(f func(takeover.Log)) {
 	if r.drain(); !r.ended {
 		f(r)
 	}
 }
 
 // End implements takeover.Copy.
-func (r *replica) End() (*replay.State, error) { return r.end(), nil }
+func (r *replica) Finish() (*replay.State, error) { return r.end(), nil }
 
 // Standby implements takeover.Log.
 func (r *replica) Standby() *standby.Standby { return r.standby }
@@ -205,7 +205,7 @@ func (r *replica) Append(records []byte) {
 type holder struct{ l *link }
 
 // Ask implements takeover.Link.
-func (h holder) Request(s *takeover.Share, inherits bool) (answer takeover.Share, ok bool) {
+func (h holder) Request(s *takeover.Message, inherits bool) (answer takeover.Message, ok bool) {
 	p, w, question, waits := h.l.from, h.l.from.w, *s, true
 	if h.l.broken || p.dead {
 		return answer, false
@@ -225,12 +225,12 @@ func (h holder) Request(s *takeover.Share, inherits bool) (answer takeover.Share
 		return dead
 	}
 	h.l.question(needs, func(r *replica) func() {
-		a, agrees := takeover.Share{}, false
+		a, agrees := takeover.Message{}, false
 		if late {
 			w.Stats.LateHolders++
 		}
 		if dead := needs(); dead != nil {
-			a, agrees = takeover.Answer(r.standby, dead, &question, inherits)
+			a, agrees = takeover.Respond(r.standby, dead, &question, inherits)
 			if agrees && inherits {
 				w.trace("node %d holds process %d for node %d, up to %d", r.at.number, question.Of, p.number, dead.position)
 				r.parts = append(r.parts, dead)
@@ -249,13 +249,13 @@ func (h holder) Request(s *takeover.Share, inherits bool) (answer takeover.Share
 	})
 	w.onShareRequest(p)
 	if !p.promotion.yield(struct{}{}) {
-		return takeover.Share{}, false
+		return takeover.Message{}, false
 	}
 	return answer, ok
 }
 
 // End implements takeover.Link.
-func (h holder) End() { h.l.broken = true }
+func (h holder) Close() { h.l.broken = true }
 
 // checkHolders checks that each holder which the catalog names has the shard: in its copy of the owner, or of a process that the owner
 // answers for. A copy that is behind is looked at once it has carried out all.

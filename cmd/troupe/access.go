@@ -18,7 +18,7 @@ func (s settingFlag) String() string { return s.cfg.Settings[s.name] }
 func (settingFlag) Type() string     { return "string" }
 
 func (s settingFlag) Set(text string) error {
-	if why := settings.Refusal(s.name, text); why != "" {
+	if why := settings.Validate(s.name, text); why != "" {
 		return errors.New(why)
 	}
 	if s.cfg.Settings == nil {

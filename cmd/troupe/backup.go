@@ -57,7 +57,7 @@ func backupCommand() *cobra.Command {
 type backups struct {
 	*importing
 	dir    string
-	folder *backup.Folder
+	folder *backup.Store
 	every  time.Duration
 	keep   int
 }
@@ -110,7 +110,7 @@ func (b *backups) one() error {
 	}
 	b.say("Saved %s to %s in %s.", keyCount(e.Keys), filepath.Join(b.dir, e.File), length(time.Since(b.began)))
 	if b.keep > 0 {
-		return b.folder.Keep(b.keep)
+		return b.folder.Prune(b.keep)
 	}
 	return nil
 }
@@ -172,8 +172,8 @@ func restore(m *importing, path string) error {
 		return cmp.Or(err, fmt.Errorf("%s is nothing that `troupe backup` has made: `troupe import FILE` loads any RDB file", path))
 	}
 	e := all[len(all)-1]
-	m.say("The backup of %s has %s.", e.Began.Local().Format(time.DateTime), keyCount(e.Keys))
-	if err := e.Check(dir); err != nil {
+	m.say("The backup of %s has %s.", e.Started.Local().Format(time.DateTime), keyCount(e.Keys))
+	if err := e.Verify(dir); err != nil {
 		return fmt.Errorf("%w: name the file of an earlier backup", err)
 	}
 	path = filepath.Join(dir, e.File)

@@ -119,7 +119,7 @@ func preview(node *remote, out io.Writer) error {
 		fmt.Fprintln(out, noMoves)
 	}
 	for _, m := range st.Planned {
-		fmt.Fprintf(out, "Shard %d would move from %s to %s: %s.\n", m.Shard, nameOf(st, m.From), nameOf(st, m.To), health.Reason(m.Why))
+		fmt.Fprintf(out, "Shard %d would move from %s to %s: %s.\n", m.Shard, nameOf(st, m.From), nameOf(st, m.To), health.MoveReason(m.Reason))
 	}
 	return nil
 }
@@ -251,7 +251,7 @@ func drain(ctx context.Context, node *remote, nodeArg string, out io.Writer) err
 		case n.State == "down":
 			return p.end(fmt.Errorf("node %s went down with %d shards still on it: start it again, or give them up with "+
 				"`troupe cluster forget %[1]s`", nodeName(n), n.Shards))
-		case st.Emptied(n):
+		case st.Drained(n):
 			return p.end(nil, fmt.Sprintf("Node %s is empty: it can be stopped now, and nothing is lost.", nodeName(n)))
 		}
 		p.show(drainLine(st, n))

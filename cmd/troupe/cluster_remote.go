@@ -99,7 +99,7 @@ func (r *remote) connect() error {
 	if err != nil {
 		return err
 	}
-	r.conn = wire.Over(c)
+	r.conn = wire.NewConn(c)
 	switch {
 	case r.user != "":
 		_, err = r.do("AUTH", r.user, r.pass)

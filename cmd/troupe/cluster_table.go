@@ -134,8 +134,8 @@ func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
 			fmt.Fprintln(w)
 		}
 		silent := ""
-		if t.Silent > 0 {
-			silent = ", which had been silent for " + length(time.Duration(t.Silent)*time.Millisecond)
+		if t.UnresponsiveMillis > 0 {
+			silent = ", which had been silent for " + length(time.Duration(t.UnresponsiveMillis)*time.Millisecond)
 		}
 		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", ago(t.At, now), nameOf(st, t.To), plural(t.Shards, "shard"), nameOf(st, t.From), silent)
 	}
@@ -234,7 +234,7 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 }
 
 func alike(a, b *session.ShardStatus) bool {
-	return a.Primary == b.Primary && a.Up == b.Up && a.Bare == b.Bare && a.To == 0 && b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
+	return a.Primary == b.Primary && a.Up == b.Up && a.UnderReplicated == b.UnderReplicated && a.To == 0 && b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
 }
 
 // shardCopies names the nodes that have a copy of a shard. One that was just taken over is being copied to them.
@@ -243,7 +243,7 @@ func shardReplicas(st *session.ClusterStatus, s *session.ShardStatus) string {
 	switch {
 	case n == nil:
 		return ""
-	case !s.Bare:
+	case !s.UnderReplicated:
 		return replicaList(st, n)
 	}
 	coming := *n
@@ -256,7 +256,7 @@ func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time
 	if !s.Up {
 		state = "DOWN"
 	}
-	if s.Bare {
+	if s.UnderReplicated {
 		state += ", no copy yet"
 	}
 	if s.To != 0 {

@@ -41,13 +41,13 @@ func threeNodes() *session.ClusterStatus {
 	}
 	d.Members[1].State, d.Members[2].State = directory.Leaving, directory.Down
 	st := session.StatusOf(d)
-	st.Nodes[0].Keys, st.Nodes[0].Heard = 1_234_567, testTime-200
-	st.Nodes[1].Keys, st.Nodes[1].Heard = 10, testTime-100
-	st.Nodes[2].Keys, st.Nodes[2].Heard = 187_497, testTime-300_000
+	st.Nodes[0].Keys, st.Nodes[0].LastHeartbeat = 1_234_567, testTime-200
+	st.Nodes[1].Keys, st.Nodes[1].LastHeartbeat = 10, testTime-100
+	st.Nodes[2].Keys, st.Nodes[2].LastHeartbeat = 187_497, testTime-300_000
 	st.Shards[0].Keys, st.Shards[1].Keys, st.Shards[2].Keys = 1_234_000, 567, 10
 	st.Moves[0].KeysSent, st.Moves[0].KeysLeft, st.Moves[0].Bytes, st.Moves[0].Phase = 450, 550, 3<<20, "copying"
-	st.Planned = []session.PlannedMove{{Shard: 1, From: 1, To: 2, Why: "busy"}}
-	st.Links = []session.Link{{Peer: 2, Up: true}, {Peer: 3}}
+	st.Planned = []session.PlannedMove{{Shard: 1, From: 1, To: 2, Reason: "busy"}}
+	st.Links = []session.PeerLink{{Peer: 2, Up: true}, {Peer: 3}}
 	return st
 }
 
@@ -109,9 +109,9 @@ func TestStatusOfCopies(t *testing.T) {
 	st := threeNodes()
 	st.ReplicationFactor = 2
 	st.Nodes[0].InSync, st.Nodes[1].Syncing = []directory.MemberNumber{2}, []directory.MemberNumber{1}
-	st.Shards[1].Bare = true
+	st.Shards[1].UnderReplicated = true
 	st.Failovers = []session.FailoverStatus{
-		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9}, {From: 3, To: 1, At: testTime - 60_000, Silent: 2600, Shards: 1},
+		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9}, {From: 3, To: 1, At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
 	}
 	var out strings.Builder
 	if err := (&page{shards: true}).show(&out, st, time.UnixMilli(testTime)); err != nil {
@@ -143,10 +143,10 @@ func TestVerdict(t *testing.T) {
 		},
 		"This node has lost touch with most of the cluster.": func(st *session.ClusterStatus) {
 			all(st)
-			st.Judge(false, func(directory.MemberNumber) bool { return true })
+			st.ApplyLocalView(false, func(directory.MemberNumber) bool { return true })
 		},
 		"2 of 4 shards do not answer.": func(st *session.ClusterStatus) { // before the catalog says so
-			st.Judge(true, func(n directory.MemberNumber) bool { return n == 2 })
+			st.ApplyLocalView(true, func(n directory.MemberNumber) bool { return n == 2 })
 		},
 	} {
 		st := threeNodes()
@@ -236,13 +236,13 @@ func (f *fakeCluster) Recover(context.Context) error {
 func (f *fakeCluster) Move(_ context.Context, shard int, to directory.MemberNumber) error {
 	return f.note("move %d to %d", shard, to)
 }
-func (f *fakeCluster) Links() []session.Link { return nil }
+func (f *fakeCluster) Links() []session.PeerLink { return nil }
 
 // clusterNode is a node in this process, and its port.
 func clusterNode(t *testing.T, c session.Cluster, change ...func(*gateway.Config)) string {
 	t.Helper()
 	cfg := gateway.DefaultConfig()
-	cfg.Port, cfg.PortGiven, cfg.Shards, cfg.Loops = 0, true, 4, 1
+	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 1
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	for _, f := range change {
 		f(&cfg)

@@ -39,21 +39,21 @@ func fetchStats(node *remote, now time.Time, more ...string) (nodes []figures.No
 
 // verdict writes how the cluster is, in the words of its page and its alerts.
 func (p *page) verdict(w io.Writer, st *session.ClusterStatus, nodes []figures.Node, now time.Time) {
-	for _, f := range health.Judge(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target}) {
+	for _, f := range health.Evaluate(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target}) {
 		switch f.Level {
-		case health.Bad:
-			f.Say = p.style.Bad(f.Say)
+		case health.Critical:
+			f.Summary = p.style.Bad(f.Summary)
 		case health.Warn:
-			f.Say = p.style.Warn(f.Say)
+			f.Summary = p.style.Warn(f.Summary)
 		case health.Silenced:
-			f.Say = "Silenced: " + f.Say
+			f.Summary = "Silenced: " + f.Summary
 		default:
-			f.Say = p.style.Good(f.Say)
+			f.Summary = p.style.Good(f.Summary)
 		}
-		if f.Cure != "" {
-			f.Why += fmt.Sprintf("\n%s: `%s`.", f.Does, f.Command)
+		if f.Action != "" {
+			f.Detail += fmt.Sprintf("\n%s: `%s`.", f.ActionLabel, f.Command)
 		}
-		fmt.Fprintf(w, "%s\n%s\n", f.Say, lines(f.Why, p.out))
+		fmt.Fprintf(w, "%s\n%s\n", f.Summary, lines(f.Detail, p.out))
 	}
 }
 

@@ -84,10 +84,10 @@ func readConfig(flags *pflag.FlagSet, cfg *gateway.Config, path string) (notes [
 		if closest := closestArgs(d.Name, d.Args); !slices.Equal(closest, d.Args) {
 			given := d.Value()
 			d.Args = closest
-			notes = append(notes, fmt.Sprintf("%s: %s %s is not supported; using %q", d.Where(), d.Name, given, d.Value()))
+			notes = append(notes, fmt.Sprintf("%s: %s %s is not supported; using %q", d.Location(), d.Name, given, d.Value()))
 		}
 		if err := setDirective(flags, &d); err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", d.Where(), terminal.Quote(d.Name), err) // its value may be a secret
+			return nil, fmt.Errorf("%s: %s: %w", d.Location(), terminal.Quote(d.Name), err) // its value may be a secret
 		}
 	}
 	cfg.Settings[settings.ConfigFile], err = filepath.Abs(path)
@@ -124,7 +124,7 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 	if err := flags.Set(f.Name, value); err != nil {
 		return errors.New(wanted(f, errors.Unwrap(err)))
 	}
-	return flags.SetAnnotation(f.Name, fromFile, []string{d.Where()})
+	return flags.SetAnnotation(f.Name, fromFile, []string{d.Location()})
 }
 
 func inFile(f *pflag.Flag) bool { return len(f.Annotations[fromFile]) > 0 }
@@ -166,8 +166,8 @@ func readSecrets(flags *pflag.FlagSet, cfg *gateway.Config) error {
 // withoutEffect returns a line for each setting that was given and that nothing obeys.
 func withoutEffect(flags *pflag.FlagSet, cfg *gateway.Config) (notes []string) {
 	for _, s := range settings.All() {
-		if f := flags.Lookup(s.Name); f.Changed && s.NoEffect != "" {
-			notes = append(notes, origin(f)+" has no effect: "+s.NoEffect)
+		if f := flags.Lookup(s.Name); f.Changed && s.NoEffectReason != "" {
+			notes = append(notes, origin(f)+" has no effect: "+s.NoEffectReason)
 		}
 		if s.Fixed {
 			delete(cfg.Settings, s.Name)

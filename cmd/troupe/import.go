@@ -162,8 +162,8 @@ func (m *importing) fromServer(source string, confirm func() error) error {
 	if s.Version != "" {
 		m.say("%s is %s: %s keys in %s MB.", s.Address, what, count(s.Keys), count(s.Memory>>20+1))
 	}
-	if len(s.Lacking) > 0 {
-		m.say("Its clients have used commands that Troupe does not have: %s.", strings.Join(s.Lacking, ", "))
+	if len(s.UnsupportedCommands) > 0 {
+		m.say("Its clients have used commands that Troupe does not have: %s.", strings.Join(s.UnsupportedCommands, ", "))
 	}
 	if err := confirm(); err != nil {
 		return err
@@ -232,7 +232,7 @@ func importSentence(st *importer.Status) string {
 	case st.Phase == importer.Connecting:
 		return "Waiting for the snapshot of " + from + "."
 	case st.Phase == importer.Following:
-		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands since.", from, count(st.Behind), count(st.Keys), count(st.Applied))
+		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands since.", from, count(st.LagBytes), count(st.Keys), count(st.Applied))
 	}
 	return fmt.Sprintf("Copying from %s: %s of %s keys.", from, count(st.Keys), count(max(st.Source.Keys, st.Keys)))
 }
@@ -274,9 +274,9 @@ func (m *importing) check() error {
 		return errors.New("nothing was compared: " + c.Problem)
 	case c.Partial:
 		return fmt.Errorf("the check stopped after %s keys that differ; do not switch, but import again:\n  %s",
-			count(c.Differ), strings.Join(c.Examples, "\n  "))
-	case c.Differ > 0:
-		return fmt.Errorf("%s keys in %d slots differ; do not switch, but import again:\n  %s", count(c.Differ), c.Slots, strings.Join(c.Examples, "\n  "))
+			count(c.Differences), strings.Join(c.Examples, "\n  "))
+	case c.Differences > 0:
+		return fmt.Errorf("%s keys in %d slots differ; do not switch, but import again:\n  %s", count(c.Differences), c.Slots, strings.Join(c.Examples, "\n  "))
 	}
 	m.say("All %s keys are equal, with their values and expiries.", count(st.Check.Keys))
 	return nil

@@ -76,7 +76,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 	if !cmd.Flags().Changed("shards") {
 		cfg.Shards = gateway.ShardsFor(m.Expect)
 	}
-	binds, err := gateway.Binds(cfg.Bind)
+	binds, err := gateway.BindAddresses(cfg.Bind)
 	if err := cmp.Or(err, m.findFiles(cfg)); err != nil {
 		return err
 	}

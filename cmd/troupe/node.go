@@ -58,7 +58,7 @@ func nodeCommand() *cobra.Command {
 	f.SortFlags = false
 	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nwithout this flag the next free one, if it is taken. "+
 		"The defaults of the node's other ports follow the port that it takes")
-	f.IntVar(&cfg.SlotsPort, "slots-port", 0, "`port` for clients that are made for a Redis Cluster (--port + 1200, so 7579)\n0: any free one, which the node names when it starts")
+	f.IntVar(&cfg.ClusterModePort, "slots-port", 0, "`port` for clients that are made for a Redis Cluster (--port + 1200, so 7579)\n0: any free one, which the node names when it starts")
 	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "`yes` makes --port one for clients of a Redis Cluster, too")
 	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nor several, with commas or spaces; 0.0.0.0 is all of this machine; one with - before it may be missing")
 	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must give (AUTH)")
@@ -118,14 +118,14 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 	}
 	// Event loops keep their processors while they wait, so the rest of the program, the
 	// collector too, has as many beside them as without.
-	cfg.Loops, cfg.OwnProcs = gateway.DefaultLoops(), true
+	cfg.Loops, cfg.DedicatedProcs = gateway.DefaultLoops(), true
 	if n, err := strconv.Atoi(cfg.Settings["io-threads"]); err == nil {
 		cfg.Loops = n
 	}
 	before := runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + cfg.Loops)
 	defer runtime.GOMAXPROCS(before) // tests run many nodes in one process
-	cfg.Say = func(what string) { fmt.Fprintln(cmd.OutOrStdout(), what) }
-	cfg.Say, cfg.Progress = withStatus(cfg.Say), withStatus(cfg.Progress)
+	cfg.Notify = func(what string) { fmt.Fprintln(cmd.OutOrStdout(), what) }
+	cfg.Notify, cfg.Progress = withStatus(cfg.Notify), withStatus(cfg.Progress)
 	for anew := true; anew; {
 		g, err := gateway.Join(cmd.Context(), cfg)
 		if errors.Is(err, context.Canceled) { // it was told to end before it served
@@ -143,7 +143,7 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 			return err
 		}
 		if cfg, anew = g.RejoinConfig(cfg); anew {
-			cfg.Say(whyAnew(&cfg))
+			cfg.Notify(whyAnew(&cfg))
 		}
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), "Stopped.")
@@ -192,7 +192,7 @@ func welcome(cmd *cobra.Command, cfg *gateway.Config, g *gateway.Gateway, child 
 }
 
 // addresses returns all at which a node listens for plain clients.
-func addresses(l gateway.Listening) (all []string) {
+func addresses(l gateway.ListenInfo) (all []string) {
 	for _, host := range l.Hosts {
 		if l.Port != 0 {
 			all = append(all, net.JoinHostPort(host, strconv.Itoa(l.Port)))
@@ -231,14 +231,14 @@ func awaitEnd(ctx context.Context, g *gateway.Gateway) {
 	told := ctx.Done()
 	for {
 		select {
-		case <-g.Ended():
+		case <-g.Done():
 			return
 		case <-told:
 			told = nil
 			why := context.Cause(ctx) // it names a signal in its text only
 			end(errors.Is(why, errOver), strings.Contains(why.Error(), os.Interrupt.String()))
 		case s := <-signals:
-			end(s == os.Interrupt && g.LeavingFor() > insistAfter, s == os.Interrupt)
+			end(s == os.Interrupt && g.ShutdownElapsed() > insistAfter, s == os.Interrupt)
 		}
 	}
 }
@@ -250,14 +250,14 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 	if addr.IP.IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	if !cfg.PortGiven && addr.Port != cfg.Port {
+	if !cfg.PortExplicit && addr.Port != cfg.Port {
 		fmt.Fprintf(w, "  Port %d was taken, so this is the next free one.\n", cfg.Port)
 	}
 	command := terminal.StyleOf(w).Strong
 	target, l := g.Target(), g.ListenInfo()
 	byCertificate := l.Port == 0 && g.Server.Config.Value("tls-auth-clients") == "yes"
 	fmt.Fprintf(w, "  Connect:  %s\n", command(target.RedisCLI()))
-	if slots := g.SlotsAddr().Port; slots != addr.Port {
+	if slots := g.ClusterModeAddr().Port; slots != addr.Port {
 		fmt.Fprintf(w, "            %s\n", forClusterClients(slots))
 	}
 	if page := g.ConsoleAddr(); page != nil {

@@ -17,7 +17,7 @@ func TestReadmeTellsWhatWorks(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := gateway.DefaultConfig()
-	cfg.Port, cfg.PortGiven, cfg.Logger = 0, true, slog.New(slog.DiscardHandler)
+	cfg.Port, cfg.PortExplicit, cfg.Logger = 0, true, slog.New(slog.DiscardHandler)
 	g, err := gateway.Start(cfg)
 	if err != nil {
 		t.Fatal(err)

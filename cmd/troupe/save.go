@@ -23,10 +23,10 @@ func keepKeys(cfg *gateway.Config, dir, save string, given bool) error {
 	if save == noSave {
 		save = ""
 	}
-	if _, ok := settings.SavePoints(save); !ok {
+	if _, ok := settings.ParseSavePoints(save); !ok {
 		return fmt.Errorf(`--save %s: give pairs of seconds and changes, such as "300 100 60 10000", or "" for none`, terminal.Quote(save))
 	}
-	cfg.Dump.Read = save != ""
+	cfg.Dump.Load = save != ""
 	if cfg.Cluster != nil && cfg.Cluster.Dir != "" {
 		cfg.Dump.Dir = cfg.Cluster.Dir
 		if given || cfg.Dump.NoLog {

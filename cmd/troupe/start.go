@@ -110,7 +110,7 @@ func (n *nodeStart) configure(cmd *cobra.Command) error {
 	if err := openLog(cmd, cfg, n.child); err != nil {
 		return err
 	}
-	cfg.PortGiven, cfg.Console.Given = flags.Changed("port"), flags.Changed("console-port")
+	cfg.PortExplicit, cfg.Console.Explicit = flags.Changed("port"), flags.Changed("console-port")
 	cfg.Dump.NoLog = !bool(n.appendOnly)
 	for _, name := range portFlags {
 		if !flags.Changed(name) {
@@ -121,7 +121,7 @@ func (n *nodeStart) configure(cmd *cobra.Command) error {
 		return err
 	}
 	err := keepKeys(cfg, n.member.Dir, n.save, flags.Changed("save"))
-	cfg.Dump.Read = cfg.Dump.Read || inFile(flags.Lookup("save")) // Redis reads its file without save points too
+	cfg.Dump.Load = cfg.Dump.Load || inFile(flags.Lookup("save")) // Redis reads its file without save points too
 	return err
 }
 
@@ -136,7 +136,7 @@ func (n *nodeStart) serve(cmd *cobra.Command) error {
 	return runNode(cmd, *n.cfg, func(cfg *gateway.Config, g *gateway.Gateway) {
 		pid.write()
 		for _, note := range overruled(cmd.Flags(), g) {
-			cfg.Say(note)
+			cfg.Notify(note)
 		}
 		if welcome(cmd, cfg, g, n.child); n.daemon {
 			fmt.Print(serving)

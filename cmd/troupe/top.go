@@ -56,10 +56,10 @@ func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) erro
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	showLoad(w, st, nodes)
 	t.commands(w, nodes, now)
-	if hot := health.Hot(nodes); len(hot) > 0 {
+	if hot := health.HotKeys(nodes); len(hot) > 0 {
 		fmt.Fprintln(w, "\nHOT KEY\tOF ALL TIME\tA SECOND")
 		for _, k := range hot[:min(len(hot), topRows)] {
-			fmt.Fprintf(w, "%s\t%.0f %%\t%.0f\n", terminal.Quote(k.Name), 100*k.Part, k.Calls)
+			fmt.Fprintf(w, "%s\t%.0f %%\t%.0f\n", terminal.Quote(k.Name), 100*k.Fraction, k.Calls)
 		}
 	}
 	return w.Flush()
@@ -68,16 +68,16 @@ func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) erro
 // showLoad has a line for each node that has answered, and one for all.
 func showLoad(w io.Writer, st *session.ClusterStatus, nodes []figures.Node) {
 	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
-	var all figures.Moment
-	line := func(name string, m *figures.Moment, processors int) {
-		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n", name, m.Values[figures.Commands], m.Took.Percentile(0.99).Round(time.Microsecond),
+	var all figures.Sample
+	line := func(name string, m *figures.Sample, processors int) {
+		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n", name, m.Values[figures.Commands], m.Latency.Percentile(0.99).Round(time.Microsecond),
 			bytesOf(float64(m.Values[figures.Memory])), 100*m.Values[figures.CPU]/float32(max(processors, 1)), m.Values[figures.Clients])
 	}
 	slices.SortFunc(nodes, func(a, b figures.Node) int { return cmp.Compare(a.Number, b.Number) })
 	processors := 0
 	for i := range nodes {
 		n := &nodes[i]
-		if last := n.Past.Last(); last != nil {
+		if last := n.History.Last(); last != nil {
 			line(nameOf(st, directory.MemberNumber(n.Number)), last, n.Processors)
 			all.Add(last)
 			processors += n.Processors

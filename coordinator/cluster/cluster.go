@@ -279,7 +279,7 @@ type RejectionStats struct {
 }
 
 // TurnedAway returns what was refused since the start.
-func (c *Cluster) TurnedAway() RejectionStats {
+func (c *Cluster) RejectionStats() RejectionStats {
 	gossip := c.membership.Stats()
 	return RejectionStats{
 		GossipInput: gossip.BadInput, GossipNodes: gossip.Refused,

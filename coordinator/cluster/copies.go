@@ -40,7 +40,7 @@ func (c *Cluster) DropReplica(ctx context.Context, replica directory.Replica, is
 
 // Cover says that all copies of this node's log have the data of these shards, under their present epochs. If the copies change
 // meanwhile it may have no effect: a newer directory comes then, by which the shards are Bare still.
-func (c *Cluster) Cover(ctx context.Context, stored []directory.StoredShard) error {
+func (c *Cluster) MarkReplicated(ctx context.Context, stored []directory.StoredShard) error {
 	m, ok := c.store.selfMember()
 	if !ok || m.Incarnation != c.incarnation {
 		return errIncarnationEnded

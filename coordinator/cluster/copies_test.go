@@ -76,7 +76,7 @@ func TestTakeOver(t *testing.T) {
 	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
-	if err := candidate.Cover(within(t), candidate.has()); err != nil {
+	if err := candidate.MarkReplicated(within(t), candidate.has()); err != nil {
 		t.Error(err)
 	}
 	if lost.isDeposed() {

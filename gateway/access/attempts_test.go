@@ -7,21 +7,21 @@ import (
 )
 
 func TestAttempts(t *testing.T) {
-	var a Attempts
+	var a LoginLimiter
 	now := time.Now()
 	for _, remote := range []string{"10.0.0.1:1", "[::ffff:10.0.0.1]:2", "[2001:db8::1]:1", "[2001:db8::2]:1"} {
-		a.Failed(remote, "u", remote, 2, now)
+		a.RecordFailure(remote, "u", remote, 2, now)
 	}
 	for remote, want := range map[string]bool{"10.0.0.1:3": true, "10.0.0.2:1": false, "[2001:db8::3]:1": true, "[2001:db8:1::1]:1": false, "/socket:0": false} {
-		if a.Barred(remote, 2, now) != want || a.Barred(remote, 2, now.Add(window)) {
+		if a.Blocked(remote, 2, now) != want || a.Blocked(remote, 2, now.Add(failureWindow)) {
 			t.Errorf("%s: want barred %v, for a minute at most", remote, want)
 		}
 	}
 	for i := range maxAddresses + 10 {
-		a.Failed(fmt.Sprintf("10.1.%d.%d:1", i/256, i%256), "u", "p", 2, now)
+		a.RecordFailure(fmt.Sprintf("10.1.%d.%d:1", i/256, i%256), "u", "p", 2, now)
 	}
-	if len(a.by) > maxAddresses {
-		t.Errorf("%d addresses are remembered", len(a.by))
+	if len(a.byAddress) > maxAddresses {
+		t.Errorf("%d addresses are remembered", len(a.byAddress))
 	}
 }
 
@@ -29,15 +29,15 @@ func TestAttempts(t *testing.T) {
 func TestOverlappingAttemptsCannotExceedTheLimit(t *testing.T) {
 	const remote = "127.0.0.1:1"
 	for _, correct := range []bool{false, true} {
-		var a Attempts
+		var a LoginLimiter
 		now := time.Now()
-		barred := a.Check(remote, "u", "first", 1, now, func() bool {
+		blocked := a.Check(remote, "u", "first", 1, now, func() bool {
 			if a.Check(remote, "u", "second", 1, now, func() bool { return false }) {
 				t.Error("the attempt that reached the limit was barred")
 			}
 			return correct
 		})
-		if !barred {
+		if !blocked {
 			t.Errorf("an attempt beyond the limit was answered (correct password: %v)", correct)
 		}
 	}

@@ -8,18 +8,18 @@ import (
 
 const (
 	// An entry stands for an equal one too, if it is among the latest sameAmong and at most sameWithin milliseconds old.
-	sameAmong  = 10
-	sameWithin = 60_000
+	mergeDepth        = 10
+	mergeWindowMillis = 60_000
 	// maxName is how many bytes of a user's name an entry keeps. Who logs in can give any.
-	maxName = 1024
+	maxUserNameBytes = 1024
 )
 
 // Refusal is what was refused, in the words of ACL LOG.
-type Refusal struct{ Reason, Context, Object, User string }
+type Denial struct{ Reason, Context, Object, User string }
 
 // Entry is an entry of ACL LOG.
 type Entry struct {
-	Refusal
+	Denial
 	Count  int64
 	At     int64  // of the latest, Unix milliseconds
 	Client string // of the latest, its line of CLIENT LIST
@@ -27,25 +27,25 @@ type Entry struct {
 
 // Log has the latest refusals. The zero value is empty. It is safe for concurrent use.
 type Log struct {
-	mu   sync.Mutex
-	list []Entry // the latest last
+	mu      sync.Mutex
+	entries []Entry // the latest last
 }
 
 // Add adds an entry, or counts it with an equal one. It keeps most entries.
-func (l *Log) Add(e Entry, most int64) {
-	e.User = strings.Clone(e.User[:min(len(e.User), maxName)])
+func (l *Log) Add(e Entry, limit int64) {
+	e.User = strings.Clone(e.User[:min(len(e.User), maxUserNameBytes)])
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i := max(0, len(l.list)-sameAmong); i < len(l.list); i++ {
-		if old := &l.list[i]; old.Refusal == e.Refusal && e.At-old.At <= sameWithin {
+	for i := max(0, len(l.entries)-mergeDepth); i < len(l.entries); i++ {
+		if old := &l.entries[i]; old.Denial == e.Denial && e.At-old.At <= mergeWindowMillis {
 			e.Count += old.Count
-			l.list = slices.Delete(l.list, i, i+1)
+			l.entries = slices.Delete(l.entries, i, i+1)
 			break
 		}
 	}
-	l.list = append(l.list, e)
-	if over := int64(len(l.list)) - most; over > 0 {
-		l.list = l.list[over:]
+	l.entries = append(l.entries, e)
+	if excess := int64(len(l.entries)) - limit; excess > 0 {
+		l.entries = l.entries[excess:]
 	}
 }
 
@@ -53,12 +53,12 @@ func (l *Log) Add(e Entry, most int64) {
 func (l *Log) Entries() []Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.list)
+	return slices.Clone(l.entries)
 }
 
 // Reset removes all entries.
 func (l *Log) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.list = nil
+	l.entries = nil
 }

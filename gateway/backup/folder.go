@@ -20,14 +20,14 @@ import (
 const (
 	indexName = "index.json"
 	// unfinished is the name of a file until it is durable.
-	unfinished = "unfinished"
+	tempName = "unfinished"
 )
 
 // Entry is a backup in the index. Its JSON is for programs, so names stay.
 type Entry struct {
 	File    string    `json:"file"`
 	Cluster string    `json:"cluster"`
-	Began   time.Time `json:"began"` // it has all that was acknowledged by then
+	Started time.Time `json:"began"` // it has all that was acknowledged by then
 	Keys    int64     `json:"keys"`
 	Bytes   int64     `json:"bytes"`
 	SHA256  string    `json:"sha256"`
@@ -49,7 +49,7 @@ func List(dir string) (all []Entry, err error) {
 }
 
 // Check returns an error unless a folder has the backup's file as it was written.
-func (e *Entry) Check(dir string) error {
+func (e *Entry) Verify(dir string) error {
 	f, err := os.Open(filepath.Join(dir, e.File))
 	if err != nil {
 		return err
@@ -66,13 +66,13 @@ func (e *Entry) Check(dir string) error {
 }
 
 // Folder is one that this process writes backups to.
-type Folder struct {
-	fs  *disk.OS
-	all []Entry
+type Store struct {
+	fs      *disk.OS
+	entries []Entry
 }
 
 // Open locks a folder, which it makes if there is none. Close must follow.
-func Open(dir string) (*Folder, error) {
+func Open(dir string) (*Store, error) {
 	fs, err := disk.OpenOS(dir)
 	if err != nil {
 		return nil, err
@@ -81,16 +81,16 @@ func Open(dir string) (*Folder, error) {
 	if err != nil {
 		return nil, errors.Join(err, fs.Close())
 	}
-	return &Folder{fs, all}, nil
+	return &Store{fs, all}, nil
 }
 
 // Close unlocks the folder.
-func (f *Folder) Close() error { return f.fs.Close() }
+func (f *Store) Close() error { return f.fs.Close() }
 
 // Add adds an RDB file, unless that cannot be read to its end.
-func (f *Folder) Add(cluster string, began time.Time, file io.Reader) (Entry, error) {
-	e := Entry{File: began.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster, Began: began.UTC().Truncate(time.Millisecond)}
-	err := f.write(e.File, func(w io.Writer) error {
+func (f *Store) Add(cluster string, started time.Time, file io.Reader) (Entry, error) {
+	e := Entry{File: started.UTC().Format("2006-01-02T150405.000Z") + ".rdb", Cluster: cluster, Started: started.UTC().Truncate(time.Millisecond)}
+	err := f.writeFile(e.File, func(w io.Writer) error {
 		sum := sha256.New()
 		read, err := rdb.Read(io.TeeReader(file, io.MultiWriter(w, sum)), rdb.Options{
 			Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
@@ -104,13 +104,13 @@ func (f *Folder) Add(cluster string, began time.Time, file io.Reader) (Entry, er
 	if err != nil {
 		return e, err
 	}
-	return e, f.index(append(f.all, e))
+	return e, f.writeIndex(append(f.entries, e))
 }
 
 // Keep removes all backups but the newest ones.
-func (f *Folder) Keep(newest int) error {
-	old := f.all[:max(0, len(f.all)-newest)]
-	if err := f.index(f.all[len(old):]); err != nil {
+func (f *Store) Prune(keep int) error {
+	old := f.entries[:max(0, len(f.entries)-keep)]
+	if err := f.writeIndex(f.entries[len(old):]); err != nil {
 		return err
 	}
 	for _, e := range old {
@@ -122,26 +122,26 @@ func (f *Folder) Keep(newest int) error {
 }
 
 // index replaces the index.
-func (f *Folder) index(all []Entry) error {
-	err := f.write(indexName, func(w io.Writer) error {
+func (f *Store) writeIndex(all []Entry) error {
+	err := f.writeFile(indexName, func(w io.Writer) error {
 		out := json.NewEncoder(w)
 		out.SetIndent("", "  ")
 		return out.Encode(all)
 	})
 	if err == nil {
-		f.all = all
+		f.entries = all
 	}
 	return err
 }
 
 // write makes a durable file, or none.
-func (f *Folder) write(name string, fill func(io.Writer) error) error {
-	file, err := f.fs.Create(unfinished)
+func (f *Store) writeFile(name string, fill func(io.Writer) error) error {
+	file, err := f.fs.Create(tempName)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(fill(file), file.Sync(), file.Close()); err != nil {
-		return errors.Join(err, f.fs.Remove(unfinished))
+		return errors.Join(err, f.fs.Remove(tempName))
 	}
-	return errors.Join(f.fs.Rename(unfinished, name), f.fs.SyncDir())
+	return errors.Join(f.fs.Rename(tempName, name), f.fs.SyncDir())
 }

@@ -25,9 +25,9 @@ type Options struct {
 }
 
 // Error is why a setting cannot be used.
-type Error struct{ Setting, Why string }
+type Error struct{ Setting, Reason string }
 
-func (e *Error) Error() string { return e.Setting + ": " + e.Why }
+func (e *Error) Error() string { return e.Setting + ": " + e.Reason }
 
 // Load reads the files, and returns the configuration of a server. Its error is an *Error.
 func (o *Options) Load() (*tls.Config, error) {
@@ -35,8 +35,8 @@ func (o *Options) Load() (*tls.Config, error) {
 		SessionTicketsDisabled:      !o.SessionCaching || o.SessionCacheTimeout == 0,
 		DynamicRecordSizingDisabled: true, // each record is a system call
 	}
-	for _, part := range []func(*tls.Config) error{o.certificate, o.authorities, o.versions, o.ciphers} {
-		if err := part(c); err != nil {
+	for _, apply := range []func(*tls.Config) error{o.loadCertificate, o.loadClientCAs, o.applyVersions, o.applyCiphers} {
+		if err := apply(c); err != nil {
 			return nil, err
 		}
 	}
@@ -54,7 +54,7 @@ func readFile(setting, name string) ([]byte, error) {
 	return text, nil
 }
 
-func (o *Options) certificate(c *tls.Config) error {
+func (o *Options) loadCertificate(c *tls.Config) error {
 	cert, err := readFile("tls-cert-file", o.CertFile)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (o *Options) certificate(c *tls.Config) error {
 }
 
 // authorityFiles returns the files that may have certificates of authorities.
-func (o *Options) authorityFiles() []string {
+func (o *Options) caFiles() []string {
 	names := []string{o.CACertFile}
 	entries, _ := os.ReadDir(o.CACertDir) // authorities tells of a folder that cannot be read
 	for _, e := range entries {
@@ -84,11 +84,11 @@ func (o *Options) authorityFiles() []string {
 	return names
 }
 
-func (o *Options) authorities(c *tls.Config) error {
+func (o *Options) loadClientCAs(c *tls.Config) error {
 	c.ClientAuth = map[string]tls.ClientAuthType{"yes": tls.RequireAndVerifyClientCert, "optional": tls.VerifyClientCertIfGiven}[o.AuthClients]
 	c.ClientCAs = x509.NewCertPool() // never the system's
 	inFile, inDir := false, false
-	for i, name := range o.authorityFiles() {
+	for i, name := range o.caFiles() {
 		text, _ := os.ReadFile(name)
 		if c.ClientCAs.AppendCertsFromPEM(text) {
 			inFile, inDir = inFile || i == 0, inDir || i > 0
@@ -105,7 +105,7 @@ func (o *Options) authorities(c *tls.Config) error {
 	return nil
 }
 
-func (o *Options) versions(c *tls.Config) error {
+func (o *Options) applyVersions(c *tls.Config) error {
 	var all []uint16
 	for word := range strings.FieldsSeq(strings.ToLower(o.Protocols)) {
 		all = append(all, map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[word])
@@ -120,7 +120,7 @@ func (o *Options) versions(c *tls.Config) error {
 }
 
 // suites are the ciphers of TLS 1.2 that a node offers, by OpenSSL's names. All have forward secrecy and authenticated encryption.
-var suites = map[string]uint16{
+var cipherSuites = map[string]uint16{
 	"ECDHE-ECDSA-AES128-GCM-SHA256": tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
 	"ECDHE-ECDSA-AES256-GCM-SHA384": tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
 	"ECDHE-ECDSA-CHACHA20-POLY1305": tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
@@ -131,12 +131,12 @@ var suites = map[string]uint16{
 
 // OpenSSL's groups of ciphers that have all of suites, and those that have none.
 var (
-	allSuites = strings.Fields("DEFAULT HIGH ALL ECDHE EECDH")
-	noSuites  = strings.Fields("MEDIUM LOW EXP EXPORT NULL aNULL eNULL ADH DH DHE EDH DSS PSK SRP kRSA MD5 SHA1 RC4 DES 3DES @STRENGTH")
+	fullCipherGroups  = strings.Fields("DEFAULT HIGH ALL ECDHE EECDH")
+	emptyCipherGroups = strings.Fields("MEDIUM LOW EXP EXPORT NULL aNULL eNULL ADH DH DHE EDH DSS PSK SRP kRSA MD5 SHA1 RC4 DES 3DES @STRENGTH")
 )
 
 // ciphers reads OpenSSL's lists of ciphers. It refuses what it does not understand, as that may be meant to forbid one.
-func (o *Options) ciphers(c *tls.Config) error {
+func (o *Options) applyCiphers(c *tls.Config) error {
 	for _, name := range []string{"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"} {
 		if o.Ciphersuites != "" && !strings.Contains(o.Ciphersuites, name) {
 			return &Error{"tls-ciphersuites", "ciphers of TLS 1.3 cannot be switched off, such as " + name + ": leave this setting out"}
@@ -149,15 +149,15 @@ func (o *Options) ciphers(c *tls.Config) error {
 			into = forbidden
 		}
 		switch {
-		case slices.Contains(allSuites, name):
+		case slices.Contains(fullCipherGroups, name):
 			into["ALL"] = true
-		case strings.Contains(name, "-") || slices.Contains(noSuites, name):
+		case strings.Contains(name, "-") || slices.Contains(emptyCipherGroups, name):
 			into[name] = true
 		default:
 			return &Error{"tls-ciphers", word + " is not supported: name ciphers one by one, such as ECDHE-RSA-AES256-GCM-SHA384"}
 		}
 	}
-	for name, id := range suites {
+	for name, id := range cipherSuites {
 		if (o.Ciphers == "" || allowed["ALL"] || allowed[name]) && !forbidden["ALL"] && !forbidden[name] {
 			c.CipherSuites = append(c.CipherSuites, id)
 		}

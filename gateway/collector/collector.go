@@ -11,23 +11,23 @@ import (
 
 // lookEvery is how often the heap is looked at: a heap that grows by a gigabyte a
 // second is collected at a percentage which is at most this old.
-const lookEvery = 100 * time.Millisecond
+const sampleInterval = 100 * time.Millisecond
 
 // Collector watches the heap of this process until it is stopped.
-type Collector struct {
-	policy   policy
-	program  program
-	activity func() uint64
-	stop     chan struct{}
-	done     chan struct{}
+type Tuner struct {
+	policy     policy
+	executable executablePages
+	activity   func() uint64
+	stop       chan struct{}
+	done       chan struct{}
 }
 
 // Start starts watching. activity returns the number of commands served so far;
 // while it stands still no collection is started. small keeps the heap as small as
 // can be, for a process that has little to do. It returns a Collector that
 // does nothing where the environment sets GOGC.
-func Start(activity func() uint64, small bool) *Collector {
-	c := &Collector{policy: policy{small: small}, activity: activity, stop: make(chan struct{}), done: make(chan struct{})}
+func Start(activity func() uint64, small bool) *Tuner {
+	c := &Tuner{policy: policy{small: small}, activity: activity, stop: make(chan struct{}), done: make(chan struct{})}
 	if _, ok := os.LookupEnv("GOGC"); ok {
 		close(c.done)
 		return c
@@ -37,14 +37,14 @@ func Start(activity func() uint64, small bool) *Collector {
 }
 
 // Stop ends the watching; the percentage stays as it is.
-func (c *Collector) Stop() {
+func (c *Tuner) Stop() {
 	close(c.stop)
 	<-c.done
 }
 
-func (c *Collector) run() {
+func (c *Tuner) run() {
 	defer close(c.done)
-	t := time.NewTicker(lookEvery)
+	t := time.NewTicker(sampleInterval)
 	defer t.Stop()
 	read := [...]metrics.Sample{
 		{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/objects:bytes"},
@@ -61,26 +61,26 @@ func (c *Collector) run() {
 			now: time.Now(), activity: c.activity(),
 			cycles: read[0].Value.Uint64(), live: read[1].Value.Uint64(), heap: read[2].Value.Uint64(),
 		}
-		s.held = s.heap + read[3].Value.Uint64() + read[4].Value.Uint64()
-		c.act(&s)
+		s.retained = s.heap + read[3].Value.Uint64() + read[4].Value.Uint64()
+		c.apply(&s)
 	}
 }
 
-func (c *Collector) act(s *sample) {
+func (c *Tuner) apply(s *sample) {
 	percent, collect := c.policy.step(s)
 	if percent != 0 {
 		debug.SetGCPercent(percent)
 	}
 	switch {
-	case c.policy.rests(s):
+	case c.policy.shouldRelease(s):
 		debug.FreeOSMemory() // which collects
-		c.program.release()
+		c.executable.release()
 	case collect:
 		runtime.GC()
 	default:
 		return
 	}
-	c.policy.price = time.Since(s.now)
+	c.policy.cost = time.Since(s.now)
 }
 
 // LongestPause returns the longest time for which a collection has stopped all

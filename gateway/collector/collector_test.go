@@ -35,15 +35,15 @@ func TestCollectsWhatNothingIsAllocatedAfter(t *testing.T) {
 		then  sample
 		want  bool
 	}{
-		{"due", 0, sample{now: start.Add(quietFor), cycles: 3, heap: 100 * mb, activity: 8}, true},
-		{"too early", 0, sample{now: start.Add(quietFor - 1), cycles: 3, heap: 100 * mb, activity: 8}, false},
-		{"idle", 0, sample{now: start.Add(quietFor), cycles: 3, heap: 100 * mb, activity: 7}, false},
-		{"small", 0, sample{now: start.Add(quietFor), cycles: 3, heap: quietLeast - 1, activity: 8}, false},
-		{"collected meanwhile", 0, sample{now: start.Add(quietFor), cycles: 4, heap: 100 * mb, activity: 8}, false},
+		{"due", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: 100 * mb, activity: 8}, true},
+		{"too early", 0, sample{now: start.Add(minForcedInterval - 1), cycles: 3, heap: 100 * mb, activity: 8}, false},
+		{"idle", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: 100 * mb, activity: 7}, false},
+		{"small", 0, sample{now: start.Add(minForcedInterval), cycles: 3, heap: minForcedHeap - 1, activity: 8}, false},
+		{"collected meanwhile", 0, sample{now: start.Add(minForcedInterval), cycles: 4, heap: 100 * mb, activity: 8}, false},
 		{"dear", time.Second, sample{now: start.Add(19 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, false},
 		{"dear but due", time.Second, sample{now: start.Add(20 * time.Second), cycles: 3, heap: 100 * mb, activity: 8}, true},
 	} {
-		p := policy{price: c.price}
+		p := policy{cost: c.price}
 		if _, collect := p.step(&first); collect {
 			t.Fatalf("%s: collects at once", c.name)
 		}
@@ -81,7 +81,7 @@ func TestLooksAgainSoonAfterAJump(t *testing.T) {
 	p.step(&s)
 	s.cycles, s.live = 1, 14*mb
 	p.step(&s)
-	s.activity, s.now = 1, s.now.Add(quietAfterJump)
+	s.activity, s.now = 1, s.now.Add(intervalAfterSpike)
 	if _, collect := p.step(&s); !collect {
 		t.Error("what one command has left counts for long")
 	}
@@ -111,14 +111,14 @@ func TestRestFollowsABurst(t *testing.T) {
 		held     uint64
 		want     bool
 	}{
-		{0, 0, 9 * mb, false}, {restAfter, 0, 9 * mb, true}, {2 * restAfter, 0, 7 * mb, false}, // its start is a burst
-		{10 * restAfter, 5, 30 * mb, false}, {11*restAfter - 1, 5, 30 * mb, false}, {11 * restAfter, 5, 30 * mb, true},
-		{12 * restAfter, 5, 20 * mb, false}, {20 * restAfter, 5, 20 * mb, false},
-		{30 * restAfter, 6, 23 * mb, false}, {31 * restAfter, 6, 23 * mb, false}, // 20 MB are in use
-		{40 * restAfter, 7, 24 * mb, false}, {41 * restAfter, 7, 24 * mb, true},
+		{0, 0, 9 * mb, false}, {idleAfter, 0, 9 * mb, true}, {2 * idleAfter, 0, 7 * mb, false}, // its start is a burst
+		{10 * idleAfter, 5, 30 * mb, false}, {11*idleAfter - 1, 5, 30 * mb, false}, {11 * idleAfter, 5, 30 * mb, true},
+		{12 * idleAfter, 5, 20 * mb, false}, {20 * idleAfter, 5, 20 * mb, false},
+		{30 * idleAfter, 6, 23 * mb, false}, {31 * idleAfter, 6, 23 * mb, false}, // 20 MB are in use
+		{40 * idleAfter, 7, 24 * mb, false}, {41 * idleAfter, 7, 24 * mb, true},
 	} {
-		s := sample{now: start.Add(c.after), activity: c.activity, live: 5 * mb, held: c.held}
-		if got := p.rests(&s); got != c.want {
+		s := sample{now: start.Add(c.after), activity: c.activity, live: 5 * mb, retained: c.held}
+		if got := p.shouldRelease(&s); got != c.want {
 			t.Errorf("%d: rests %v, want %v", i, got, c.want)
 		}
 	}
@@ -127,10 +127,10 @@ func TestRestFollowsABurst(t *testing.T) {
 func TestCollectionsArePausesSeen(t *testing.T) {
 	t.Setenv("GOGC", "")
 	c := Start(func() uint64 { return 0 }, false)
-	c.act(&sample{now: time.Unix(1, 0), live: mb})
-	c.act(&sample{now: time.Unix(1000, 0), live: mb, heap: quietLeast, activity: 1})
+	c.apply(&sample{now: time.Unix(1, 0), live: mb})
+	c.apply(&sample{now: time.Unix(1000, 0), live: mb, heap: minForcedHeap, activity: 1})
 	c.Stop()
-	if c.policy.price == 0 || LongestPause() == 0 {
-		t.Errorf("price %v, longest pause %v", c.policy.price, LongestPause())
+	if c.policy.cost == 0 || LongestPause() == 0 {
+		t.Errorf("price %v, longest pause %v", c.policy.cost, LongestPause())
 	}
 }

@@ -12,19 +12,19 @@ import (
 // program is the parts of memory that show the program's own file. The start reads most
 // of it once, and pages that were read count as the process's for ever, unless they are
 // released: what is used again comes back from the system's cache in microseconds.
-type program struct {
-	found bool
-	parts []span
+type executablePages struct {
+	loaded   bool
+	mappings []addressRange
 }
 
-type span struct{ start, end uintptr }
+type addressRange struct{ start, end uintptr }
 
-func (p *program) release() {
-	if !p.found {
-		p.found = true
-		p.parts = findProgram()
+func (p *executablePages) release() {
+	if !p.loaded {
+		p.loaded = true
+		p.mappings = findExecutableMappings()
 	}
-	for _, part := range p.parts {
+	for _, part := range p.mappings {
 		// Nothing depends on whether it succeeds.
 		_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, part.start, part.end-part.start, syscall.MADV_DONTNEED)
 	}
@@ -32,7 +32,7 @@ func (p *program) release() {
 
 // findProgram returns the parts that nobody can write to, and that nobody has written to
 // (a dynamic linker may have). It finds none where the system does not tell.
-func findProgram() (parts []span) {
+func findExecutableMappings() (parts []addressRange) {
 	exe, err := os.Executable()
 	if err != nil {
 		return nil
@@ -41,7 +41,7 @@ func findProgram() (parts []span) {
 	if err != nil {
 		return nil
 	}
-	var at span // end is 0 if it is another file's, or may be written to
+	var at addressRange // end is 0 if it is another file's, or may be written to
 	lines := bufio.NewScanner(bytes.NewReader(maps))
 	for lines.Scan() {
 		line := lines.Text()
@@ -54,7 +54,7 @@ func findProgram() (parts []span) {
 		var from, to uintptr
 		var mode string
 		if n, _ := fmt.Sscanf(line, "%x-%x %s", &from, &to, &mode); n == 3 {
-			at = span{start: from}
+			at = addressRange{start: from}
 			if mode[0] == 'r' && mode[1] == '-' && strings.HasSuffix(line, exe) {
 				at.end = to
 			}

@@ -3,6 +3,6 @@
 package collector
 
 // program is the parts of memory that show the program's own file, see the Linux version.
-type program struct{}
+type executablePages struct{}
 
-func (*program) release() {}
+func (*executablePages) release() {}

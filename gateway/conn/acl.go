@@ -10,16 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-func usersOf(srv *session.Server) *acl.Users { return srv.Limits.Load().Users }
+func currentUsers(srv *session.Server) *acl.Users { return srv.Limits.Load().Users }
 
 func aclWhoami(s *session.Session, r *session.LocalCall) { r.Out.BulkString(s.User.Name) }
 
 func aclUsers(s *session.Session, r *session.LocalCall) {
-	writeEach(r.Out, usersOf(s.Server).All(), func(u *acl.User) string { return u.Name })
+	writeEach(r.Out, currentUsers(s.Server).All(), func(u *acl.User) string { return u.Name })
 }
 
 func aclList(s *session.Session, r *session.LocalCall) {
-	writeEach(r.Out, usersOf(s.Server).All(), (*acl.User).Line)
+	writeEach(r.Out, currentUsers(s.Server).All(), (*acl.User).Line)
 }
 
 // writeEach writes an array with a text for each element of list.
@@ -31,21 +31,21 @@ func writeEach[T any](w *reply.Writer, list []T, text func(T) string) {
 }
 
 func aclGetuser(s *session.Session, r *session.LocalCall) {
-	u, w := usersOf(s.Server).Find(string(r.Args[2])), r.Out
+	u, w := currentUsers(s.Server).Find(string(r.Args[2])), r.Out
 	if u == nil {
 		w.Null()
 		return
 	}
 	rules := func(s *acl.Selector) {
-		writeTexts(w, "commands", s.Commands(), "keys", s.Keys(), "channels", s.Channels())
+		writeStrings(w, "commands", s.Commands(), "keys", s.Keys(), "channels", s.Channels())
 	}
 	w.Map(6)
 	w.BulkString("flags")
 	w.Set(len(u.Flags()))
-	writeTexts(w, u.Flags()...)
+	writeStrings(w, u.Flags()...)
 	w.BulkString("passwords")
 	w.Array(len(u.Passwords))
-	writeTexts(w, u.Passwords...)
+	writeStrings(w, u.Passwords...)
 	rules(u.Selectors[0])
 	w.BulkString("selectors")
 	w.Array(len(u.Selectors) - 1)
@@ -56,37 +56,37 @@ func aclGetuser(s *session.Session, r *session.LocalCall) {
 }
 
 // oneOption refuses more than one word behind the subcommand.
-func oneOption(r *session.LocalCall) bool {
+func checkAtMostOneOption(r *session.LocalCall) bool {
 	if len(r.Args) > 3 {
-		r.Out.Error(badSubcommand("ACL", r.Args[1]))
+		r.Out.Error(errBadSubcommand("ACL", r.Args[1]))
 	}
 	return len(r.Args) <= 3
 }
 
 func aclCat(s *session.Session, r *session.LocalCall) {
 	switch name := r.Args[len(r.Args)-1]; {
-	case !oneOption(r):
+	case !checkAtMostOneOption(r):
 	case len(r.Args) == 2:
 		r.Out.Array(len(command.CategoryNames()))
-		writeTexts(r.Out, command.CategoryNames()...)
+		writeStrings(r.Out, command.CategoryNames()...)
 	case command.ParseCategory(name) == 0:
-		r.Out.Error(reply.Error("ERR Unknown category '" + oneLine(name[:min(len(name), maxEcho)]) + "'"))
+		r.Out.Error(reply.Error("ERR Unknown category '" + oneLine(name[:min(len(name), maxEchoedArgBytes)]) + "'"))
 	default:
 		writeEach(r.Out, acl.InCategory(s.Server.Table, command.ParseCategory(name)), func(i *command.Info) string { return i.FullName })
 	}
 }
 
 const (
-	usualPasswordBits = 256
-	maxPasswordBits   = 4096
+	defaultPasswordBits = 256
+	maxPasswordBits     = 4096
 
 	errPasswordBits reply.Error = "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096"
 )
 
 func aclGenpass(_ *session.Session, r *session.LocalCall) {
-	bits, ok := int64(usualPasswordBits), oneOption(r)
+	bits, ok := int64(defaultPasswordBits), checkAtMostOneOption(r)
 	if len(r.Args) == 3 {
-		bits, ok = integer(r, 2, reply.ErrNotInteger)
+		bits, ok = intArg(r, 2, reply.ErrNotInteger)
 	}
 	switch {
 	case !ok:
@@ -100,7 +100,7 @@ func aclGenpass(_ *session.Session, r *session.LocalCall) {
 }
 
 func aclDryrun(s *session.Session, r *session.LocalCall) {
-	u, args := usersOf(s.Server).Find(string(r.Args[2])), r.Args[3:]
+	u, args := currentUsers(s.Server).Find(string(r.Args[2])), r.Args[3:]
 	info, err := s.Server.Table.Resolve(args)
 	switch {
 	case u == nil:

@@ -23,7 +23,7 @@ import (
 const errNoACLFile reply.Error = "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER " +
 	"command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration."
 
-func textsOf(args [][]byte) []string {
+func toStrings(args [][]byte) []string {
 	texts := make([]string, len(args))
 	for i := range args {
 		texts[i] = string(args[i])
@@ -32,13 +32,13 @@ func textsOf(args [][]byte) []string {
 }
 
 func aclSetuser(s *session.Session, r *session.LocalCall) {
-	args := textsOf(r.Args[2:])
-	changeUsers(s, r, func(d *acl.Draft) error { return d.Set(args[0], args[1:]) }, (*reply.Writer).OK)
+	args := toStrings(r.Args[2:])
+	runUserChange(s, r, func(d *acl.Draft) error { return d.Set(args[0], args[1:]) }, (*reply.Writer).OK)
 }
 
 func aclDeluser(s *session.Session, r *session.LocalCall) {
-	names, deleted := textsOf(r.Args[2:]), 0
-	changeUsers(s, r, func(d *acl.Draft) (err error) {
+	names, deleted := toStrings(r.Args[2:]), 0
+	runUserChange(s, r, func(d *acl.Draft) (err error) {
 		deleted, err = d.Delete(names)
 		return err
 	}, func(w *reply.Writer) { w.Int(int64(deleted)) })
@@ -46,7 +46,7 @@ func aclDeluser(s *session.Session, r *session.LocalCall) {
 
 func aclLoad(s *session.Session, r *session.LocalCall) {
 	name := s.Server.Config.Value("aclfile")
-	changeUsers(s, r, func(d *acl.Draft) error {
+	runUserChange(s, r, func(d *acl.Draft) error {
 		if name == "" {
 			return errNoACLFile
 		}
@@ -72,30 +72,30 @@ func LogSkippedRules(d *acl.Draft) {
 
 // changeUsers changes the users, and answers when all nodes obey them. A node that stays silent has no lease by then, and
 // gets none before it has the change.
-func changeUsers(s *session.Session, r *session.LocalCall, edit func(*acl.Draft) error, answer func(*reply.Writer)) {
-	if why := s.Server.Loading(); why != "" { // the catalog is not there yet
-		r.Out.Error(why)
+func runUserChange(s *session.Session, r *session.LocalCall, edit func(*acl.Draft) error, writeReply func(*reply.Writer)) {
+	if reason := s.Server.Loading(); reason != "" { // the catalog is not there yet
+		r.Out.Error(reason)
 		return
 	}
-	end := func(r *session.LocalCall, err error) {
+	finish := func(r *session.LocalCall, err error) {
 		if s.Refresh(); err != nil {
-			r.Out.Error(plain(s.Server, err))
+			r.Out.Error(clientError(s.Server, err))
 		} else {
-			answer(r.Out)
+			writeReply(r.Out)
 		}
 	}
 	change := func(ctx context.Context) error { return ChangeUsers(ctx, s.Server, edit) }
 	if _, shared := s.Server.Cluster.(session.SettingsSwapper); !shared {
-		end(r, change(context.Background()))
+		finish(r, change(context.Background()))
 		return
 	}
-	inCatalog(s, r, catalogWait, change, func(r *session.LocalCall, err error) {
+	runCatalogOp(s, r, catalogTimeout, change, func(r *session.LocalCall, err error) {
 		if err != nil {
-			end(r, err)
+			finish(r, err)
 			return
 		}
-		epoch := int64(usersOf(s.Server).Epoch)
-		r.AskUntil(s, nil, func(a session.Answers) bool {
+		epoch := int64(currentUsers(s.Server).Epoch)
+		r.QueryUntil(s, nil, func(a session.PeerReplies) bool {
 			behind := len(a)
 			a.Each(func(_ directory.MemberNumber, v reply.Value) {
 				if v.Int >= epoch {
@@ -103,19 +103,21 @@ func changeUsers(s *session.Session, r *session.LocalCall, edit func(*acl.Draft)
 				}
 			})
 			return behind == 0
-		}, func(r *session.LocalCall, _ session.Answers) { end(r, nil) })
+		}, func(r *session.LocalCall, _ session.PeerReplies) { finish(r, nil) })
 	})
 }
 
 // aclEpochHere tells which users the node obeys. It gets them from the catalog.
-func aclEpochHere(srv *session.Server, _ [][]byte, w *reply.Writer) { w.Int(int64(usersOf(srv).Epoch)) }
+func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	w.Int(int64(currentUsers(srv).Epoch))
+}
 
 // ChangeUsers changes the users of the cluster, or of a node that is in none, and returns when this node obeys them. If
 // another change comes first, edit is called again, with that.
 func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft) error) error {
-	keeper, ok := srv.Cluster.(session.SettingsSwapper)
+	store, ok := srv.Cluster.(session.SettingsSwapper)
 	if !ok {
-		keeper = srv.Config
+		store = srv.Config
 	}
 	for {
 		before, d := DraftUsers(srv)
@@ -130,11 +132,11 @@ func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft)
 		if unchanged { // The swap then only verifies that this node's users are current, which needs no log entry.
 			after = before.Stored
 		}
-		swapped, err := keeper.SwapSettings(ctx, settings.OfUsers(before.Stored), settings.OfUsers(after))
+		swapped, err := store.SwapSettings(ctx, settings.UserSettings(before.Stored), settings.UserSettings(after))
 		if err != nil || swapped && unchanged {
 			return err
 		}
-		for now := usersOf(srv); now == before || swapped && now.Epoch == before.Epoch; now = usersOf(srv) {
+		for current := currentUsers(srv); current == before || swapped && current.Epoch == before.Epoch; current = currentUsers(srv) {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
@@ -163,9 +165,9 @@ func aclSave(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its aclfile is not written"))
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its aclfile is not written"))
 			return
 		}
 		for i := range a {
@@ -178,7 +180,7 @@ func aclSave(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func aclSaveHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+func aclSaveForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	if err := saveUsers(srv); err != "" {
 		w.Error(err)
 		return
@@ -192,15 +194,15 @@ func saveUsers(srv *session.Server) reply.Error {
 	if name == "" {
 		return ""
 	}
-	users, again := DraftUsers(srv)
-	err := again.Load(name, users.File()) // a pattern in a selector cannot end with ")" there
+	users, draft := DraftUsers(srv)
+	err := draft.Load(name, users.File()) // a pattern in a selector cannot end with ")" there
 	if err != nil {
 		err = fmt.Errorf("the file could not be read again: %w", err)
 	} else if err = replaceFile(name, users.File(), 0o600); err == nil {
 		return ""
 	}
 	node := cmp.Or(srv.Env.Topology.Load().LocalMember(), &directory.Member{}).Name
-	return plain(srv, fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
+	return clientError(srv, fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
 }
 
 // replaceFile writes a file. After a crash the file is the old or the new one.

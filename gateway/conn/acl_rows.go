@@ -9,17 +9,17 @@ import (
 var aclCommands = []session.Command{
 	{Spec: &aclSpec},
 	{Spec: &aclCatSpec, Run: aclCat},
-	{Spec: &aclDeluserSpec, Run: aclDeluser, Here: aclEpochHere},
-	{Spec: &aclDryrunSpec, Run: aclDryrun, Here: aclEpochHere},
+	{Spec: &aclDeluserSpec, Run: aclDeluser, ForPeer: aclEpochForPeer},
+	{Spec: &aclDryrunSpec, Run: aclDryrun, ForPeer: aclEpochForPeer},
 	{Spec: &aclGenpassSpec, Run: aclGenpass},
-	{Spec: &aclGetuserSpec, Run: aclGetuser, Here: aclEpochHere},
+	{Spec: &aclGetuserSpec, Run: aclGetuser, ForPeer: aclEpochForPeer},
 	{Spec: &aclHelpSpec, Run: aclHelp},
-	{Spec: &aclListSpec, Run: aclList, Here: aclEpochHere},
-	{Spec: &aclLoadSpec, Run: aclLoad, Here: aclEpochHere},
-	{Spec: &aclLogSpec, Run: aclLog, Here: aclLogHere},
-	{Spec: &aclSaveSpec, Run: aclSave, Here: aclSaveHere},
-	{Spec: &aclSetuserSpec, Run: aclSetuser, Here: aclEpochHere},
-	{Spec: &aclUsersSpec, Run: aclUsers, Here: aclEpochHere},
+	{Spec: &aclListSpec, Run: aclList, ForPeer: aclEpochForPeer},
+	{Spec: &aclLoadSpec, Run: aclLoad, ForPeer: aclEpochForPeer},
+	{Spec: &aclLogSpec, Run: aclLog, ForPeer: aclLogForPeer},
+	{Spec: &aclSaveSpec, Run: aclSave, ForPeer: aclSaveForPeer},
+	{Spec: &aclSetuserSpec, Run: aclSetuser, ForPeer: aclEpochForPeer},
+	{Spec: &aclUsersSpec, Run: aclUsers, ForPeer: aclEpochForPeer},
 	{Spec: &aclWhoamiSpec, Run: aclWhoami},
 }
 
@@ -260,4 +260,4 @@ var aclHelpLines = []string{
 	"    The name of this connection's user.",
 }
 
-func aclHelp(_ *session.Session, r *session.LocalCall) { help(r, aclHelpLines) }
+func aclHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, aclHelpLines) }

@@ -38,7 +38,7 @@ func auth(s *session.Session, r *session.LocalCall) {
 		return
 	case len(r.Args) == 3:
 		name, password = string(r.Args[1]), r.Args[2]
-	case usersOf(s.Server).Default.NoPass() && s.Server.Loading() == "":
+	case currentUsers(s.Server).Default.NoPass() && s.Server.Loading() == "":
 		r.Out.Error(errNoPass)
 		return
 	}

@@ -104,4 +104,4 @@ var clientHelpLines = []string{
 	"    Leaves keys as long unused as they are, but for TOUCH.",
 }
 
-func clientHelp(_ *session.Session, r *session.LocalCall) { help(r, clientHelpLines) }
+func clientHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, clientHelpLines) }

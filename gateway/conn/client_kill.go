@@ -55,29 +55,29 @@ const (
 )
 
 // filter says which clients CLIENT KILL is about; empty fields admit any.
-type filter struct {
+type killFilter struct {
 	id                int64
 	addr, laddr, kind string
 	user              []byte // nil: any
-	spareMe, old      bool
+	skipMe, legacy    bool
 }
 
 func clientKill(s *session.Session, r *session.LocalCall) {
-	f, err := parseFilter(r.Args)
-	if err == "" && f.user != nil && usersOf(s.Server).Find(string(f.user)) == nil {
+	f, err := parseKillFilter(r.Args)
+	if err == "" && f.user != nil && currentUsers(s.Server).Find(string(f.user)) == nil {
 		err = reply.Error("ERR No such user '" + oneLine(f.user) + "'")
 	}
 	if err != "" {
 		r.Out.Error(err)
 		return
 	}
-	then := func(r *session.LocalCall, a session.Answers) {
-		killed := a.Sum() + killAll(s.Server, f, s)
-		silent := s.Server.Silent(a)
+	then := func(r *session.LocalCall, a session.PeerReplies) {
+		killed := a.Sum() + killMatching(s.Server, f, s)
+		unresponsive := s.Server.Unresponsive(a)
 		switch {
-		case silent != "" && (f.old && killed == 0 || !f.old):
-			r.Out.Error(errSilent(silent, "its clients are not looked at, elsewhere "+strconv.FormatInt(killed, 10)+" were ended"))
-		case !f.old:
+		case unresponsive != "" && (f.legacy && killed == 0 || !f.legacy):
+			r.Out.Error(errUnresponsive(unresponsive, "its clients are not looked at, elsewhere "+strconv.FormatInt(killed, 10)+" were ended"))
+		case !f.legacy:
 			r.Out.Int(killed)
 		case killed == 0:
 			r.Out.Error(errNoSuchClient)
@@ -86,24 +86,24 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 		}
 	}
 	if f.id > 0 {
-		r.AskNodes(s, nodeOf(s, f.id), r.Args, then)
+		r.QueryNodes(s, remoteNodeOfClient(s, f.id), r.Args, then)
 	} else {
-		r.AskOthers(s, then)
+		r.QueryPeers(s, then)
 	}
 }
 
-func clientKillHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	f, err := parseFilter(args)
+func clientKillForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	f, err := parseKillFilter(args)
 	if err != "" {
 		w.Error(err)
 		return
 	}
-	w.Int(killAll(srv, f, nil))
+	w.Int(killMatching(srv, f, nil))
 }
 
 // nodeOf returns the node that has a client if that is another one.
-func nodeOf(s *session.Session, id int64) (nodes []directory.MemberNumber) {
-	for _, n := range s.Server.Others() {
+func remoteNodeOfClient(s *session.Session, id int64) (nodes []directory.MemberNumber) {
+	for _, n := range s.Server.Peers() {
 		if n == session.NodeOfClient(id) {
 			nodes = append(nodes, n)
 		}
@@ -112,63 +112,63 @@ func nodeOf(s *session.Session, id int64) (nodes []directory.MemberNumber) {
 }
 
 // parseFilter reads the arguments of CLIENT KILL. Its old form may kill the sender.
-func parseFilter(args [][]byte) (*filter, reply.Error) {
+func parseKillFilter(args [][]byte) (*killFilter, reply.Error) {
 	if len(args) == 3 {
-		return &filter{old: true, addr: string(args[2])}, ""
+		return &killFilter{legacy: true, addr: string(args[2])}, ""
 	}
-	f := &filter{spareMe: true}
+	f := &killFilter{skipMe: true}
 	for i := 2; i < len(args); i += 2 {
 		if i+1 == len(args) {
 			return nil, reply.ErrSyntax
 		}
-		if err := f.option(args[i], args[i+1]); err != "" {
+		if err := f.parseOption(args[i], args[i+1]); err != "" {
 			return nil, err
 		}
 	}
 	return f, ""
 }
 
-func (f *filter) option(name, value []byte) (err reply.Error) {
+func (f *killFilter) parseOption(name, value []byte) (err reply.Error) {
 	switch {
-	case sameWord(name, "id"):
+	case equalFold(name, "id"):
 		n, ok := num.ParseInt(value)
 		if !ok || n < 1 {
 			return errClientIDPositive
 		}
 		f.id = n
-	case sameWord(name, "type"):
-		f.kind, err = parseType(value)
-	case sameWord(name, "addr"):
+	case equalFold(name, "type"):
+		f.kind, err = parseClientType(value)
+	case equalFold(name, "addr"):
 		f.addr = string(value)
-	case sameWord(name, "laddr"):
+	case equalFold(name, "laddr"):
 		f.laddr = string(value)
-	case sameWord(name, "user"):
+	case equalFold(name, "user"):
 		f.user = append([]byte{}, value...)
-	case sameWord(name, "skipme") && sameWord(value, "yes"):
-		f.spareMe = true
-	case sameWord(name, "skipme") && sameWord(value, "no"):
-		f.spareMe = false
+	case equalFold(name, "skipme") && equalFold(value, "yes"):
+		f.skipMe = true
+	case equalFold(name, "skipme") && equalFold(value, "no"):
+		f.skipMe = false
 	default:
 		err = reply.ErrSyntax
 	}
 	return err
 }
 
-func (f *filter) admits(c *session.Session) bool {
+func (f *killFilter) matches(c *session.Session) bool {
 	return (f.id == 0 || uint64(f.id) == c.ID) && (f.addr == "" || f.addr == c.Conn.Remote) &&
-		(f.laddr == "" || f.laddr == c.Conn.Local) && (f.kind == "" || f.kind == typeOf(c)) &&
+		(f.laddr == "" || f.laddr == c.Conn.Local) && (f.kind == "" || f.kind == clientType(c)) &&
 		(f.user == nil || string(f.user) == c.Info().User.Name)
 }
 
 // killAll closes the clients of this node that the filter admits and returns how
 // many. The sender, nil if it is another node's, is closed after it has got its reply.
-func killAll(srv *session.Server, f *filter, sender *session.Session) (killed int64) {
+func killMatching(srv *session.Server, f *killFilter, sender *session.Session) (killed int64) {
 	if sender != nil {
-		sender.Publish(0)
+		sender.UpdateInfo(0)
 	}
 	for _, c := range srv.Clients() {
 		switch {
-		case !f.admits(c) || c == sender && f.spareMe:
+		case !f.matches(c) || c == sender && f.skipMe:
 			continue
 		case c == sender:
 			c.Conn.CloseAfterReply()

@@ -69,36 +69,36 @@ var clientListSpec = command.Spec{
 const errClientID reply.Error = "ERR Invalid client ID"
 
 func clientInfo(s *session.Session, r *session.LocalCall) {
-	s.Publish(0)
-	r.Out.Verbatim("txt", describe(nil, s, r, time.Now()))
+	s.UpdateInfo(0)
+	r.Out.Verbatim("txt", appendClientLine(nil, s, r, time.Now()))
 }
 
 func clientList(s *session.Session, r *session.LocalCall) {
-	wanted, err := parseList(r.Args)
+	wanted, err := parseListFilter(r.Args)
 	if err != "" {
 		r.Out.Error(err)
 		return
 	}
-	input := s.Input() // of this command, which may be answered later
-	others := s.Server.Others()
-	if s.Port.OfNode(r.Cmd) || s.Server.Fenced() { // fenced: it has lost touch with them, and speaks for itself
-		others = nil
+	input := s.InputBytes() // of this command, which may be answered later
+	peers := s.Server.Peers()
+	if s.Port.NodeScoped(r.Cmd) || s.Server.Fenced() { // fenced: it has lost touch with them, and speaks for itself
+		peers = nil
 	}
-	r.AskNodes(s, others, r.Args, func(r *session.LocalCall, a session.Answers) {
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its clients are not known"))
+	r.QueryNodes(s, peers, r.Args, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its clients are not known"))
 			return
 		}
-		s.Publish(input)
-		room := listRooms.Get().(*[]byte)
-		defer listRooms.Put(room)
-		lines, text := wanted.lines((*room)[:0], s.Server, r)
-		*room = text
+		s.UpdateInfo(input)
+		buf := listBuffers.Get().(*[]byte)
+		defer listBuffers.Put(buf)
+		lines, text := wanted.lines((*buf)[:0], s.Server, r)
+		*buf = text
 		if len(a) == 0 && wanted.ids == nil {
 			r.Out.Verbatim("txt", text)
 			return
 		}
-		a.Each(func(_ directory.MemberNumber, v reply.Value) { lines = append(lines, readLines(v.Bulk)...) })
+		a.Each(func(_ directory.MemberNumber, v reply.Value) { lines = append(lines, parseClientLines(v.Bulk)...) })
 		slices.SortFunc(lines, func(a, b clientLine) int { return cmp.Compare(a.id, b.id) })
 		if joined, ok := wanted.join(lines, s.Server.Env.Config.Load().ReplyLimit(engine.Normal)); ok {
 			r.Out.Verbatim("txt", joined)
@@ -108,8 +108,8 @@ func clientList(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-func clientListHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	wanted, err := parseList(args)
+func clientListForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	wanted, err := parseListFilter(args)
 	if err != "" {
 		w.Error(err)
 		return
@@ -119,17 +119,17 @@ func clientListHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // listing is what CLIENT LIST is asked for: all clients, or those of a kind, or some.
-type listing struct {
+type listFilter struct {
 	kind string
 	ids  []int64 // in the order, and as often, as they are named
 }
 
-func parseList(args [][]byte) (l listing, err reply.Error) {
+func parseListFilter(args [][]byte) (l listFilter, err reply.Error) {
 	switch {
 	case len(args) == 2:
-	case len(args) == 4 && sameWord(args[2], "type"):
-		l.kind, err = parseType(args[3])
-	case len(args) > 3 && sameWord(args[2], "id"):
+	case len(args) == 4 && equalFold(args[2], "type"):
+		l.kind, err = parseClientType(args[3])
+	case len(args) > 3 && equalFold(args[2], "id"):
 		for _, arg := range args[3:] {
 			id, ok := num.ParseInt(arg)
 			if !ok {
@@ -150,22 +150,22 @@ type clientLine struct {
 }
 
 // listRooms keep the memory of lists, which may be large, for the next ones.
-var listRooms = sync.Pool{New: func() any { return new([]byte) }}
+var listBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // lines appends descriptions of the clients of this node that are wanted to text, in
 // the order of their ids, and returns them one by one too.
-func (l *listing) lines(text []byte, srv *session.Server, r *session.LocalCall) (lines []clientLine, all []byte) {
+func (l *listFilter) lines(text []byte, srv *session.Server, r *session.LocalCall) (lines []clientLine, all []byte) {
 	named := map[int64]bool{}
 	for _, id := range l.ids {
 		named[id] = true
 	}
 	clients, now := srv.Clients(), time.Now()
-	text = slices.Grow(text, usualLine*len(clients))
+	text = slices.Grow(text, typicalLineBytes*len(clients))
 	lines = make([]clientLine, 0, len(clients))
 	for _, c := range clients {
-		if (l.kind == "" || typeOf(c) == l.kind) && (l.ids == nil || named[int64(c.ID)]) {
+		if (l.kind == "" || clientType(c) == l.kind) && (l.ids == nil || named[int64(c.ID)]) {
 			from := len(text)
-			text = describe(text, c, r, now)
+			text = appendClientLine(text, c, r, now)
 			lines = append(lines, clientLine{int64(c.ID), text[from:]})
 		}
 	}
@@ -173,20 +173,20 @@ func (l *listing) lines(text []byte, srv *session.Server, r *session.LocalCall) 
 }
 
 // usualLine is room for a client's line.
-const usualLine = 400
+const typicalLineBytes = 400
 
 // readLines reads what another node has written. Lines begin with id=.
-func readLines(text []byte) (lines []clientLine) {
+func parseClientLines(text []byte) (lines []clientLine) {
 	for line := range bytes.Lines(text) {
 		id, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte("id=")), []byte(" "))
-		lines = append(lines, clientLine{numberOf(id), line})
+		lines = append(lines, clientLine{parseValidatedInt(id), line})
 	}
 	return lines
 }
 
 // join puts the lines, which are in the order of ids, into that which was asked for. It returns false if
 // repeated ids make the text longer than limit bytes.
-func (l *listing) join(lines []clientLine, limit int) (out []byte, ok bool) {
+func (l *listFilter) join(lines []clientLine, limit int) (out []byte, ok bool) {
 	if l.ids == nil {
 		for i := range lines {
 			out = append(out, lines[i].text...)
@@ -213,23 +213,23 @@ const (
 	typeMaster = "master"
 )
 
-func parseType(arg []byte) (string, reply.Error) {
+func parseClientType(arg []byte) (string, reply.Error) {
 	for _, kind := range []string{typeNormal, typePubSub, typeSlave, typeMaster} {
-		if sameWord(arg, kind) {
+		if equalFold(arg, kind) {
 			return kind, ""
 		}
 	}
-	if sameWord(arg, "replica") {
+	if equalFold(arg, "replica") {
 		return typeSlave, ""
 	}
 	return "", reply.Error("ERR Unknown client type '" + oneLine(arg) + "'")
 }
 
-func typeOf(c *session.Session) string {
+func clientType(c *session.Session) string {
 	switch i := c.Info(); {
 	case i.Link.Is(session.RoleDownstream):
 		return typeSlave
-	case i.Link.Is(session.RoleMaster):
+	case i.Link.Is(session.RoleUpstream):
 		return typeMaster
 	case i.Subs > 0:
 		return typePubSub
@@ -240,7 +240,7 @@ func typeOf(c *session.Session) string {
 // describe appends a client's line. r is the call that asks, if it is this node's.
 // Buffers are counted as far as they are the client's own: in between commands it has
 // none.
-func describe(dst []byte, c *session.Session, r *session.LocalCall, now time.Time) []byte {
+func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now time.Time) []byte {
 	i := c.Info()
 	queued := i.Queued
 	if r != nil && r.Tx != nil && len(r.Tx.Call.Queue) > 0 && r.Tx.Call.Local == c {
@@ -261,15 +261,15 @@ func describe(dst []byte, c *session.Session, r *session.LocalCall, now time.Tim
 	number("fd", int64(c.Conn.FD()))
 	text("name", i.Name)
 	number("age", int64(now.Sub(i.Since)/time.Second))
-	number("idle", max(0, now.UnixMilli()-i.Seen)/1000)
-	text("flags", flagsOf(i, queued, c.Conn.IsUnix()))
+	number("idle", max(0, now.UnixMilli()-i.LastActive)/1000)
+	text("flags", clientFlags(i, queued, c.Conn.IsUnix()))
 	number("db", int64(i.DB))
 	number("sub", int64(i.SubKinds[0]))
 	number("psub", int64(i.SubKinds[1]))
 	number("ssub", int64(i.SubKinds[2]))
 	number("multi", int64(queued))
-	number("qbuf", int64(i.Unread+i.Arrived))
-	number("qbuf-free", int64(i.LargeArgSize-i.Arrived))
+	number("qbuf", int64(i.Unread+i.LargeArgReceived))
+	number("qbuf-free", int64(i.LargeArgSize-i.LargeArgReceived))
 	number("argv-mem", int64(i.ArgBytes))
 	number("multi-mem", int64(i.QueuedBytes))
 	number("rbs", int64(i.Unsent))
@@ -278,10 +278,10 @@ func describe(dst []byte, c *session.Session, r *session.LocalCall, now time.Tim
 	number("oll", int64(min(i.Unsent, 1)))
 	number("omem", int64(i.Unsent))
 	number("tot-mem", i.Bytes())
-	text("events", eventsOf(i))
+	text("events", clientEvents(i))
 	text("cmd", i.Command)
 	text("user", i.User.Name)
-	number("redir", tracking.Redirect(i.Tracking))
+	number("redir", tracking.RedirectID(i.Tracking))
 	number("resp", int64(i.Proto))
 	if i.Library != [2]string{} { // Redis 7.0 does not show it
 		text("lib-name", i.Library[0])
@@ -290,13 +290,13 @@ func describe(dst []byte, c *session.Session, r *session.LocalCall, now time.Tim
 	return append(dst, '\n')
 }
 
-func flagsOf(i session.ClientInfo, queued int, unix bool) string {
+func clientFlags(i session.ClientInfo, queued int, unix bool) string {
 	var b strings.Builder
 	t := i.Tracking
 	for _, f := range []struct {
 		holds bool
 		flag  byte
-	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleDownstream), 'S'}, {i.Link.Is(session.RoleMaster), 'M'},
+	}{{i.Monitors, 'O'}, {i.Link.Is(session.RoleDownstream), 'S'}, {i.Link.Is(session.RoleUpstream), 'M'},
 		{i.Subs > 0, 'P'}, {queued >= 0, 'x'}, {i.Blocked, 'b'},
 		{t != nil, 't'}, {t != nil && t.Broken.Load(), 'R'}, {t != nil && t.Broadcast, 'B'}, {unix, 'U'}, {i.ReadOnly, 'r'}, {i.NoEvict, 'e'}, {i.NoTouch, 'T'}} {
 		if f.holds {
@@ -309,7 +309,7 @@ func flagsOf(i session.ClientInfo, queued int, unix bool) string {
 	return b.String()
 }
 
-func eventsOf(i session.ClientInfo) string {
+func clientEvents(i session.ClientInfo) string {
 	if i.Unsent > 0 {
 		return "rw"
 	}

@@ -53,48 +53,48 @@ const maxPause = 100 * 365 * 24 * time.Hour
 
 func clientPause(s *session.Session, r *session.LocalCall) {
 	if len(r.Args) > 4 {
-		r.Out.Error(badSubcommand("CLIENT", r.Args[1]))
+		r.Out.Error(errBadSubcommand("CLIENT", r.Args[1]))
 		return
 	}
-	if len(r.Args) == 4 && !is(r, 3, "write") && !is(r, 3, "all") {
+	if len(r.Args) == 4 && !argIs(r, 3, "write") && !argIs(r, 3, "all") {
 		r.Out.Error(errPauseMode)
 		return
 	}
-	if _, ok := milliseconds(r, 2); !ok {
+	if _, ok := timeoutArg(r, 2); !ok {
 		return
 	}
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		pause(s.Server, r.Args)
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its clients may go on, those of other nodes wait"))
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		pauseClients(s.Server, r.Args)
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its clients may go on, those of other nodes wait"))
 			return
 		}
 		r.Out.OK()
 	})
 }
 
-func clientPauseHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	pause(srv, args)
+func clientPauseForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	pauseClients(srv, args)
 	w.OK()
 }
 
-func pause(srv *session.Server, args [][]byte) {
-	d := time.Duration(min(numberOf(args[2]), maxPause.Milliseconds())) * time.Millisecond
-	srv.PauseClients(d, len(args) > 3 && sameWord(args[3], "write"))
+func pauseClients(srv *session.Server, args [][]byte) {
+	d := time.Duration(min(parseValidatedInt(args[2]), maxPause.Milliseconds())) * time.Millisecond
+	srv.PauseClients(d, len(args) > 3 && equalFold(args[3], "write"))
 }
 
 func clientUnpause(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		s.Server.UnpauseClients()
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its clients may still wait"))
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its clients may still wait"))
 			return
 		}
 		r.Out.OK()
 	})
 }
 
-func clientUnpauseHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+func clientUnpauseForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	srv.UnpauseClients()
 	w.OK()
 }

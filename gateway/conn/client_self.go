@@ -155,16 +155,16 @@ func validName(name []byte) bool {
 
 func clientID(s *session.Session, r *session.LocalCall) { r.Out.Int(int64(s.ID)) }
 
-func clientNoEvict(s *session.Session, r *session.LocalCall) { onOff(r, &s.NoEvict) }
+func clientNoEvict(s *session.Session, r *session.LocalCall) { setOnOff(r, &s.NoEvict) }
 
-func clientNoTouch(s *session.Session, r *session.LocalCall) { onOff(r, &s.NoTouch) }
+func clientNoTouch(s *session.Session, r *session.LocalCall) { setOnOff(r, &s.NoTouch) }
 
 // onOff sets what the command's last word says.
-func onOff(r *session.LocalCall, setting *bool) {
+func setOnOff(r *session.LocalCall, setting *bool) {
 	switch {
-	case is(r, 2, "on"):
+	case argIs(r, 2, "on"):
 		*setting = true
-	case is(r, 2, "off"):
+	case argIs(r, 2, "off"):
 		*setting = false
 	default:
 		r.Out.Error(reply.ErrSyntax)
@@ -176,12 +176,12 @@ func onOff(r *session.LocalCall, setting *bool) {
 // clientReply answers to ON only.
 func clientReply(s *session.Session, r *session.LocalCall) {
 	switch {
-	case is(r, 2, "on"):
+	case argIs(r, 2, "on"):
 		s.Replies.Mode = session.ReplyOn
 		r.Out.OK()
-	case is(r, 2, "off"):
+	case argIs(r, 2, "off"):
 		s.Replies.Mode = session.ReplyOff
-	case !is(r, 2, "skip"):
+	case !argIs(r, 2, "skip"):
 		r.Out.Error(reply.ErrSyntax)
 	case s.Replies.Mode == session.ReplyOn:
 		s.Replies.Mode = session.ReplySkip

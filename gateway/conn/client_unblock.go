@@ -31,31 +31,31 @@ const errUnblockReason reply.Error = "ERR CLIENT UNBLOCK reason should be TIMEOU
 func clientUnblock(s *session.Session, r *session.LocalCall) {
 	withError := false
 	if len(r.Args) > 3 {
-		withError = is(r, 3, "error")
+		withError = argIs(r, 3, "error")
 		if len(r.Args) > 4 {
-			r.Out.Error(badSubcommand("CLIENT", r.Args[1]))
+			r.Out.Error(errBadSubcommand("CLIENT", r.Args[1]))
 			return
 		}
-		if !withError && !is(r, 3, "timeout") {
+		if !withError && !argIs(r, 3, "timeout") {
 			r.Out.Error(errUnblockReason)
 			return
 		}
 	}
-	id, ok := integer(r, 2, reply.ErrNotInteger)
+	id, ok := intArg(r, 2, reply.ErrNotInteger)
 	if !ok {
 		return
 	}
-	r.AskNodes(s, nodeOf(s, id), r.Args, func(r *session.LocalCall, a session.Answers) {
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its client still waits, as far as is known"))
+	r.QueryNodes(s, remoteNodeOfClient(s, id), r.Args, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its client still waits, as far as is known"))
 			return
 		}
 		r.Out.Int(a.Sum() + unblock(s.Server, id, withError))
 	})
 }
 
-func clientUnblockHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	w.Int(unblock(srv, numberOf(args[2]), len(args) > 3 && sameWord(args[3], "error")))
+func clientUnblockForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	w.Int(unblock(srv, parseValidatedInt(args[2]), len(args) > 3 && equalFold(args[3], "error")))
 }
 
 // unblock wakes a client of this node, and returns how many it has woken.

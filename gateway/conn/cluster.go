@@ -16,35 +16,35 @@ import (
 // clusterCommands are CLUSTER and what slot-aware clients say beside it. Any node
 // carries out any command, so there is never a MOVED: such clients only save
 // themselves the way through another node.
-var clusterCommands = atClusterPorts([]session.Command{
+var clusterCommands = requireClusterMode([]session.Command{
 	{Spec: &askingSpec, Run: clusterOK},
-	{Spec: &readonlySpec, Run: readOnly(true)},
-	{Spec: &readwriteSpec, Run: readOnly(false)},
+	{Spec: &readonlySpec, Run: readOnlyHandler(true)},
+	{Spec: &readwriteSpec, Run: readOnlyHandler(false)},
 	{Spec: &clusterSpec},
-	{Spec: &clusterAddslotsSpec, Run: refusal(errSlotsStay)},
-	{Spec: &clusterAddslotsrangeSpec, Run: refusal(errSlotsStay)},
-	{Spec: &clusterBumpepochSpec, Run: refusal(errEpochs)},
+	{Spec: &clusterAddslotsSpec, Run: rejectWith(errSlotsFixed)},
+	{Spec: &clusterAddslotsrangeSpec, Run: rejectWith(errSlotsFixed)},
+	{Spec: &clusterBumpepochSpec, Run: rejectWith(errEpochs)},
 	{Spec: &clusterCountFailureReportsSpec, Run: clusterFailureReports},
-	{Spec: &clusterCountkeysinslotSpec, Run: inShards(countKeysName)},
-	{Spec: &clusterDelslotsSpec, Run: refusal(errSlotsStay)},
-	{Spec: &clusterDelslotsrangeSpec, Run: refusal(errSlotsStay)},
-	{Spec: &clusterFailoverSpec, Run: refusal(errNoFailover)},
-	{Spec: &clusterFlushslotsSpec, Run: refusal(errSlotsStay)},
+	{Spec: &clusterCountkeysinslotSpec, Run: programHandler(countKeysName)},
+	{Spec: &clusterDelslotsSpec, Run: rejectWith(errSlotsFixed)},
+	{Spec: &clusterDelslotsrangeSpec, Run: rejectWith(errSlotsFixed)},
+	{Spec: &clusterFailoverSpec, Run: rejectWith(errNoFailover)},
+	{Spec: &clusterFlushslotsSpec, Run: rejectWith(errSlotsFixed)},
 	{Spec: &clusterForgetSpec, Run: clusterForget},
-	{Spec: &clusterGetkeysinslotSpec, Run: inShards(getKeysName)},
+	{Spec: &clusterGetkeysinslotSpec, Run: programHandler(getKeysName)},
 	{Spec: &clusterHelpSpec, Run: clusterHelp},
 	{Spec: &clusterInfoSpec, Run: clusterInfo},
 	{Spec: &clusterKeyslotSpec, Run: clusterKeyslot},
 	{Spec: &clusterLinksSpec, Run: clusterLinks},
-	{Spec: &clusterMeetSpec, Run: refuseMeet},
+	{Spec: &clusterMeetSpec, Run: clusterMeet},
 	{Spec: &clusterMyidSpec, Run: clusterMyid},
 	{Spec: &clusterNodesSpec, Run: clusterNodes},
 	{Spec: &clusterReplicasSpec, Run: clusterReplicas},
-	{Spec: &clusterReplicateSpec, Run: refusal(errNoReplication)},
-	{Spec: &clusterResetSpec, Run: refusal(errNoReset)},
+	{Spec: &clusterReplicateSpec, Run: rejectWith(errNoReplication)},
+	{Spec: &clusterResetSpec, Run: rejectWith(errNoReset)},
 	{Spec: &clusterSaveconfigSpec, Run: clusterOK},
-	{Spec: &clusterSetConfigEpochSpec, Run: refusal(errEpochs)},
-	{Spec: &clusterSetslotSpec, Run: refusal(errSlotsStay)},
+	{Spec: &clusterSetConfigEpochSpec, Run: rejectWith(errEpochs)},
+	{Spec: &clusterSetslotSpec, Run: rejectWith(errSlotsFixed)},
 	{Spec: &clusterShardsSpec, Run: clusterShards},
 	{Spec: &clusterSlavesSpec, Run: clusterReplicas},
 	{Spec: &clusterSlotsSpec, Run: clusterSlots},
@@ -54,14 +54,14 @@ const errNoCluster reply.Error = "ERR This instance has cluster support disabled
 
 // atClusterPorts makes plain ports refuse commands as a redis-server does that is in no
 // cluster.
-func atClusterPorts(commands []session.Command) []session.Command {
+func requireClusterMode(commands []session.Command) []session.Command {
 	for i := range commands {
 		run := commands[i].Run
 		if run == nil { // a container
 			continue
 		}
 		commands[i].Run = func(s *session.Session, r *session.LocalCall) {
-			if !s.Port.Cluster {
+			if !s.Port.ClusterMode {
 				r.Out.Error(errNoCluster)
 				return
 			}
@@ -92,7 +92,7 @@ var (
 	}
 )
 
-func inShards(program string) session.LocalHandler {
+func programHandler(program string) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) { runProgram(s, r, program) }
 }
 
@@ -135,7 +135,7 @@ var clusterHelpLines = []string{
 	"    `troupe cluster --help`.",
 }
 
-func clusterHelp(_ *session.Session, r *session.LocalCall) { help(r, clusterHelpLines) }
+func clusterHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, clusterHelpLines) }
 
 // clusterOK answers what needs nothing done: any node may read and write any key
 // at any time, and the catalog is saved with each change.
@@ -144,13 +144,13 @@ func clusterOK(_ *session.Session, r *session.LocalCall) { r.Out.OK() }
 func clusterKeyslot(_ *session.Session, r *session.LocalCall) { r.Out.Int(int64(slot.Of(r.Args[2]))) }
 
 func clusterMyid(s *session.Session, r *session.LocalCall) {
-	r.Out.BulkString(viewOf(s).me.ID)
+	r.Out.BulkString(newClusterView(s).me.ID)
 }
 
 // clusterReplicas is REPLICAS and SLAVES. NODES, SLOTS and SHARDS name no replicas: clients take a node for a master or for
 // a replica, and these are both.
 func clusterReplicas(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
+	v := newClusterView(s)
 	m := v.byID(r.Args[2])
 	if m == nil {
 		r.Out.Error(errUnknownNode(r.Args[2]))
@@ -159,14 +159,14 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 	inSync := v.topo.InSyncReplicas(m.Number)
 	r.Out.Array(len(inSync))
 	for _, c := range inSync {
-		_, heard := v.linked(c)
-		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, ipOf(s, c), portOf(s, c), c.GossipPort, m.ID, heard, v.epoch(m.Number)))
+		_, lastSeen := v.linkState(c)
+		r.Out.BulkString(fmt.Sprintf("%s %s:%d@%d slave %s 0 %d %d connected", c.ID, advertisedIP(s, c), advertisedPort(s, c), c.GossipPort, m.ID, lastSeen, v.epoch(m.Number)))
 	}
 }
 
 // clusterFailureReports shows the catalog's verdict, the only one that counts.
 func clusterFailureReports(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
+	v := newClusterView(s)
 	switch m := v.byID(r.Args[2]); {
 	case m == nil:
 		r.Out.Error(errUnknownNode(r.Args[2]))
@@ -178,7 +178,7 @@ func clusterFailureReports(s *session.Session, r *session.LocalCall) {
 }
 
 func clusterForget(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
+	v := newClusterView(s)
 	switch m := v.byID(r.Args[2]); {
 	case m == nil:
 		r.Out.Error(errUnknownNode(r.Args[2]))
@@ -192,38 +192,38 @@ func clusterForget(s *session.Session, r *session.LocalCall) {
 // countKeysInSlot asks the slot's shard, as all programs over shards do: what
 // sagas have not committed does not count.
 func countKeysInSlot(t *saga.Tx) {
-	in, ok := num.ParseInt(t.Args[1])
+	keySlot, ok := num.ParseInt(t.Args[1])
 	switch {
 	case !ok:
 		t.Out.Error(reply.ErrNotInteger)
-	case in < 0 || in >= slot.Count:
+	case keySlot < 0 || keySlot >= slot.Count:
 		t.Out.Error(errInvalidSlot)
 	default:
-		t.DoAndReply(slotStep(t, generic.SlotLenName, uint16(in), nil, t.Args[1]))
+		t.DoAndReply(slotStep(t, generic.SlotLenName, uint16(keySlot), nil, t.Args[1]))
 	}
 }
 
 func getKeysInSlot(t *saga.Tx) {
-	in, okSlot := num.ParseInt(t.Args[1])
+	keySlot, okSlot := num.ParseInt(t.Args[1])
 	count, okCount := num.ParseInt(t.Args[2])
 	switch {
 	case !okSlot || !okCount:
 		t.Out.Error(reply.ErrNotInteger)
-	case in < 0 || in >= slot.Count || count < 0:
+	case keySlot < 0 || keySlot >= slot.Count || count < 0:
 		t.Out.Error(errInvalidSlotCount)
 	default:
-		t.DoAndReply(slotStep(t, generic.SlotKeysName, uint16(in), nil, t.Args[1], t.Args[2]))
+		t.DoAndReply(slotStep(t, generic.SlotKeysName, uint16(keySlot), nil, t.Args[1], t.Args[2]))
 	}
 }
 
-func slotStep(t *saga.Tx, name string, in uint16, args ...[]byte) []saga.Step {
+func slotStep(t *saga.Tx, name string, keySlot uint16, args ...[]byte) []saga.Step {
 	steps := t.Steps(1)
-	steps[0] = saga.Step{Cmd: t.Find(name), Args: args, Shard: t.Env().Slots.Shard(in)}
+	steps[0] = saga.Step{Cmd: t.Find(name), Args: args, Shard: t.Env().Slots.Shard(keySlot)}
 	return steps
 }
 
 // readOnly returns the handler of READONLY, or of READWRITE.
-func readOnly(on bool) func(*session.Session, *session.LocalCall) {
+func readOnlyHandler(on bool) func(*session.Session, *session.LocalCall) {
 	return func(s *session.Session, r *session.LocalCall) {
 		s.ReadOnly = on
 		r.Out.OK()

@@ -15,7 +15,7 @@ func TestClusterClient(t *testing.T) {
 	for _, proto := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", proto), func(t *testing.T) {
 			c := redis.NewClusterClient(&redis.ClusterOptions{
-				Addrs: []string{g.SlotsAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1, ReadTimeout: patience,
+				Addrs: []string{g.ClusterModeAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1, ReadTimeout: patience,
 			})
 			t.Cleanup(func() { c.Close() })
 			useClusterClient(t, c)
@@ -73,7 +73,7 @@ func useClusterClient(t *testing.T, c *redis.ClusterClient) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if in, err := c.ClusterGetKeysInSlot(ctx, int(slot), 10).Result(); err != nil || len(in) != 1 || in[0] != name(7) {
-		t.Errorf("CLUSTER GETKEYSINSLOT %d: %v %v", slot, in, err)
+	if keySlot, err := c.ClusterGetKeysInSlot(ctx, int(slot), 10).Result(); err != nil || len(keySlot) != 1 || keySlot[0] != name(7) {
+		t.Errorf("CLUSTER GETKEYSINSLOT %d: %v %v", slot, keySlot, err)
 	}
 }

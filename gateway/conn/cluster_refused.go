@@ -9,7 +9,7 @@ import (
 // What a Redis Cluster's operator does by hand and a Troupe's need not: the
 // answers say what to do instead.
 const (
-	errSlotsStay reply.Error = "ERR shards have their slots for good, and move between nodes by themselves: " +
+	errSlotsFixed reply.Error = "ERR shards have their slots for good, and move between nodes by themselves: " +
 		"say `troupe cluster move SHARD NODE` or `troupe cluster rebalance`"
 	errEpochs     reply.Error = "ERR epochs are counted by the cluster's catalog and cannot be set: see `troupe cluster status`"
 	errNoFailover reply.Error = "ERR all nodes are masters, and one that is stopped hands its shards over by itself: " +
@@ -19,12 +19,12 @@ const (
 		"say `troupe cluster forget NODE`, and start it with an empty --dir"
 )
 
-func refusal(why reply.Error) session.LocalHandler {
-	return func(s *session.Session, r *session.LocalCall) { r.Out.Error(s.Server.Suggest(why)) }
+func rejectWith(reason reply.Error) session.LocalHandler {
+	return func(s *session.Session, r *session.LocalCall) { r.Out.Error(s.Server.Suggest(reason)) }
 }
 
 // refuseMeet answers CLUSTER MEET with the command that adds a node to this cluster.
-func refuseMeet(s *session.Session, r *session.LocalCall) {
+func clusterMeet(s *session.Session, r *session.LocalCall) {
 	c, ok := s.Server.Cluster.(session.Joinable)
 	if !ok || c.JoinCommand() == "" {
 		r.Out.Error("ERR this node is isolated, so no other node can join it: see --isolated in `troupe node --help`")

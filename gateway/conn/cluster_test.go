@@ -26,7 +26,7 @@ type fakeCluster struct {
 	mu    sync.Mutex
 	asked []string
 	fail  error
-	links []session.Link
+	links []session.PeerLink
 	where func() *directory.Topology
 	keys  map[directory.MemberNumber]int64
 }
@@ -80,7 +80,7 @@ func (f *fakeCluster) Recover(context.Context) error { return f.note("recover") 
 func (f *fakeCluster) Move(_ context.Context, shard int, to directory.MemberNumber) error {
 	return f.note("move %d to %d", shard, to)
 }
-func (f *fakeCluster) Links() []session.Link { return f.links }
+func (f *fakeCluster) Links() []session.PeerLink { return f.links }
 
 func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
@@ -106,9 +106,9 @@ func clustered(t *testing.T) (*gateway.Gateway, *fakeCluster) {
 		{Primary: 3, Epoch: 4, LostAt: 900, LostKeys: 70},
 	}
 	where.Advance(&d)
-	f := &fakeCluster{where: where.Load, links: []session.Link{
-		{Peer: 2, Up: true, Since: 11, Heard: 22, Unsent: 5, Allocated: 64},
-		{Peer: 2, Inbound: true, Up: true, Since: 12, Heard: 21},
+	f := &fakeCluster{where: where.Load, links: []session.PeerLink{
+		{Peer: 2, Up: true, Since: 11, LastReceived: 22, Unsent: 5, Allocated: 64},
+		{Peer: 2, Inbound: true, Up: true, Since: 12, LastReceived: 21},
 		{Peer: 3, Since: 13},
 	}}
 	g.Server.Cluster = f
@@ -128,7 +128,7 @@ const (
 func TestClusterOfThree(t *testing.T) {
 	g, _ := clustered(t)
 	for _, proto := range []string{"2", "3"} {
-		c := dialAt(t, g.SlotsAddr())
+		c := dialAt(t, g.ClusterModeAddr())
 		c.do("HELLO " + proto)
 		c.expect("CLUSTER MYID", strconv.Quote(id(1)))
 		c.expect("CLUSTER NODES", strconv.Quote(marked(proto, nodesOfThree)))
@@ -163,7 +163,7 @@ func TestCopies(t *testing.T) {
 		d.Members, d.Assignments = slices.Clone(d.Members), slices.Clone(d.Assignments)
 		change(&d)
 		g.Server.Env.Topology.Advance(&d)
-		g.Server.Relocated(before, &d)
+		g.Server.TopologyChanged(before, &d)
 	}
 	follow(func(d *directory.Topology) {
 		d.ReplicationFactor = 2
@@ -173,7 +173,7 @@ func TestCopies(t *testing.T) {
 		d.Members[0].InSync[0] = directory.Replica{Member: 2, IncarnationID: 2}
 		d.Members[1].InSync[0] = directory.Replica{Member: 1, IncarnationID: 1}
 	})
-	c, slots := dial(t, g), dialAt(t, g.SlotsAddr())
+	c, slots := dial(t, g), dialAt(t, g.ClusterModeAddr())
 	c.expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)
 	slots.expect("ROLE", `["master" :0 [["10.0.0.2" "7002" "0"]]]`)
 	c.match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,lag=0\\r\\n.*troupe_copies_in_sync:1`)
@@ -216,7 +216,7 @@ func shard(n, port int, slots, health string) string {
 
 func TestClusterForget(t *testing.T) {
 	g, f := clustered(t)
-	c := dialAt(t, g.SlotsAddr())
+	c := dialAt(t, g.ClusterModeAddr())
 	c.expect("CLUSTER FORGET x", "-ERR Unknown node x")
 	c.expect("CLUSTER FORGET "+id(1), "-ERR I tried hard but I can't forget myself...")
 	c.match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be forgotten only when it is down")
@@ -306,8 +306,8 @@ func TestTroupeStatus(t *testing.T) {
 // address that its client has come to.
 func TestClusterOfOne(t *testing.T) {
 	g := node(t)
-	c := dialAt(t, g.SlotsAddr())
-	run, port := g.Server.RunID, g.SlotsAddr().Port
+	c := dialAt(t, g.ClusterModeAddr())
+	run, port := g.Server.RunID, g.ClusterModeAddr().Port
 	c.expect("CLUSTER MYID", strconv.Quote(run))
 	c.expect("CLUSTER NODES", strconv.Quote(fmt.Sprintf("%s 127.0.0.1:%d@0 myself,master - 0 0 1 connected 0-16383\n", run, port)))
 	c.expect("CLUSTER SLOTS", fmt.Sprintf(`[[:0 :16383 ["127.0.0.1" :%d %q []]]]`, port, run))
@@ -322,7 +322,7 @@ func TestClusterOfOne(t *testing.T) {
 	c.do("SELECT 3")
 	c.do("SET b 1")
 	st := statusOf(t, c)
-	if n := st.Node(1); n == nil || n.ID != run || n.ClientPort != g.Addr().Port || n.SlotsPort != port || n.Keys != 2 || n.Shards != 4 {
+	if n := st.Node(1); n == nil || n.ID != run || n.ClientPort != g.Addr().Port || n.ClusterModePort != port || n.Keys != 2 || n.Shards != 4 {
 		t.Errorf("%+v", st.Nodes)
 	}
 	if at := g.Node.Env.ShardOf([]byte("a")); st.Shards[at].Keys != 1 || !st.Shards[at].Up {
@@ -332,18 +332,18 @@ func TestClusterOfOne(t *testing.T) {
 
 func TestKeysInSlot(t *testing.T) {
 	g := node(t)
-	c := dialAt(t, g.SlotsAddr())
-	in := strconv.Itoa(int(slot.Of([]byte("foo"))))
-	c.expect("CLUSTER KEYSLOT foo", ":"+in)
-	c.expect("CLUSTER KEYSLOT x{foo}", ":"+in)
-	c.expect("CLUSTER COUNTKEYSINSLOT "+in, ":0")
-	c.expect("CLUSTER GETKEYSINSLOT "+in+" 10", "[]")
+	c := dialAt(t, g.ClusterModeAddr())
+	keySlot := strconv.Itoa(int(slot.Of([]byte("foo"))))
+	c.expect("CLUSTER KEYSLOT foo", ":"+keySlot)
+	c.expect("CLUSTER KEYSLOT x{foo}", ":"+keySlot)
+	c.expect("CLUSTER COUNTKEYSINSLOT "+keySlot, ":0")
+	c.expect("CLUSTER GETKEYSINSLOT "+keySlot+" 10", "[]")
 	for _, k := range []string{"{foo}1", "{foo}2", "{foo}3", "bar"} {
 		c.do("SET " + k + " v")
 	}
-	c.expect("CLUSTER COUNTKEYSINSLOT "+in, ":3")
-	c.match("CLUSTER GETKEYSINSLOT "+in+" 2", `^\["{foo}." "{foo}."\]$`)
-	c.match("CLUSTER GETKEYSINSLOT "+in+" 10", `^\["{foo}." "{foo}." "{foo}."\]$`)
+	c.expect("CLUSTER COUNTKEYSINSLOT "+keySlot, ":3")
+	c.match("CLUSTER GETKEYSINSLOT "+keySlot+" 2", `^\["{foo}." "{foo}."\]$`)
+	c.match("CLUSTER GETKEYSINSLOT "+keySlot+" 10", `^\["{foo}." "{foo}." "{foo}."\]$`)
 	c.expect("CLUSTER COUNTKEYSINSLOT 16384", "-ERR Invalid slot")
 	c.expect("CLUSTER COUNTKEYSINSLOT -1", "-ERR Invalid slot")
 	c.expect("CLUSTER COUNTKEYSINSLOT x", "-ERR value is not an integer or out of range")
@@ -352,13 +352,13 @@ func TestKeysInSlot(t *testing.T) {
 	c.expect("CLUSTER GETKEYSINSLOT 1 x", "-ERR value is not an integer or out of range")
 	c.expect("MULTI", "+OK")
 	c.expect("SET {foo}4 v", "+QUEUED")
-	c.expect("CLUSTER COUNTKEYSINSLOT "+in, "+QUEUED")
+	c.expect("CLUSTER COUNTKEYSINSLOT "+keySlot, "+QUEUED")
 	c.expect("EXEC", "[+OK :4]")
 }
 
 func TestClusterRefuses(t *testing.T) {
 	g := node(t)
-	c := dialAt(t, g.SlotsAddr())
+	c := dialAt(t, g.ClusterModeAddr())
 	for _, line := range []string{
 		"ADDSLOTS 1", "ADDSLOTSRANGE 1 2", "BUMPEPOCH", "DELSLOTS 1", "DELSLOTSRANGE 1 2", "FAILOVER", "FLUSHSLOTS", "MEET h 1",
 		"REPLICATE x", "RESET", "SET-CONFIG-EPOCH 1", "SETSLOT 1 STABLE",

@@ -25,7 +25,7 @@ var troupeCommands = []session.Command{
 	{Spec: &troupeSpec},
 	{Spec: &troupeAcknowledgeLossSpec, Run: troupeAcknowledgeLoss},
 	{Spec: &troupeDrainSpec, Run: troupeDrain},
-	{Spec: &troupeStatsSpec, Run: troupeStats, Here: troupeStatsForPeer},
+	{Spec: &troupeStatsSpec, Run: troupeStats, ForPeer: troupeStatsForPeer},
 	{Spec: &troupeForgetSpec, Run: troupeForget},
 	{Spec: &troupeHelpSpec, Run: troupeHelp},
 	{Spec: &troupeMoveSpec, Run: troupeMove},
@@ -34,7 +34,7 @@ var troupeCommands = []session.Command{
 	{Spec: &troupeStatusSpec, Run: troupeStatus},
 }
 
-var troupePrograms = []saga.Command{{Spec: &isolatedStatusSpec, Run: statusAlone}}
+var troupePrograms = []saga.Command{{Spec: &isolatedStatusSpec, Run: isolatedStatus}}
 
 var troupeSpec = command.Spec{
 	Name:       "troupe",
@@ -187,42 +187,42 @@ var troupeHelpLines = []string{
 	"A node is named by its name, its identity or the beginning of that, or host:port.",
 }
 
-func troupeHelp(_ *session.Session, r *session.LocalCall) { help(r, troupeHelpLines) }
+func troupeHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, troupeHelpLines) }
 
 const (
-	errAlone reply.Error = "ERR this node is on its own: there is no other node that shards could move to. " +
+	errIsolated reply.Error = "ERR this node is on its own: there is no other node that shards could move to. " +
 		"Restart it without --isolated, so that other nodes can join it"
 	errInTransaction reply.Error = "ERR this waits for the cluster's catalog, so it cannot be part of a transaction or script"
 )
 
 // catalogWait is how long a client waits for the catalog: longer than the election
 // of a leader takes.
-const catalogWait = 15 * time.Second
+const catalogTimeout = 15 * time.Second
 
 // await answers with what ask returns, and lets the client wait until then. The reply is about the cluster, and does not wait
 // for the node's log: when the partners are gone that is never safe, and an operator must be answered just then.
-func await(s *session.Session, r *session.LocalCall, request func(context.Context) (func(*reply.Writer), error)) {
+func replyAsync(s *session.Session, r *session.LocalCall, request func(context.Context) (func(*reply.Writer), error)) {
 	if r.Tx != nil {
 		r.Out.Error(errInTransaction)
 		return
 	}
-	answer := s.Postpone()
+	respond := s.Postpone()
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), catalogWait)
+		ctx, cancel := context.WithTimeout(context.Background(), catalogTimeout)
 		defer cancel()
 		write, err := request(ctx)
 		if err != nil {
-			write = func(w *reply.Writer) { w.Error(plain(s.Server, err)) }
+			write = func(w *reply.Writer) { w.Error(clientError(s.Server, err)) }
 		}
-		answer(func(w *reply.Writer) {
-			s.Conn.Waive()
+		respond(func(w *reply.Writer) {
+			s.Conn.SkipCommitWait()
 			write(w)
 		})
 	}()
 }
 
 // plain is an error as a client is to read it.
-func plain(srv *session.Server, err error) reply.Error {
+func clientError(srv *session.Server, err error) reply.Error {
 	var known reply.Error
 	switch {
 	case errors.As(err, &known):
@@ -235,24 +235,24 @@ func plain(srv *session.Server, err error) reply.Error {
 }
 
 // change asks the cluster for something that it answers with OK.
-func change(s *session.Session, r *session.LocalCall, do func(context.Context, session.Cluster) error) {
+func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.Context, session.Cluster) error) {
 	c := s.Server.Cluster
 	if c == nil {
-		r.Out.Error(errAlone)
+		r.Out.Error(errIsolated)
 		return
 	}
-	await(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
 		return (*reply.Writer).OK, do(ctx, c)
 	})
 }
 
 // named finds the member that argument i names, or writes the error.
-func (v *view) named(r *session.LocalCall, i int) *directory.Member {
-	m := v.find(r.Args[i])
+func (v *clusterView) memberFromArg(r *session.LocalCall, i int) *directory.Member {
+	m := v.resolve(r.Args[i])
 	if m == nil {
 		var known []string
 		for j := range v.members {
-			known = append(known, called(&v.members[j]))
+			known = append(known, displayName(&v.members[j]))
 		}
 		const shown = 10 // nodes that fit into an error
 		if len(known) > shown {
@@ -264,44 +264,44 @@ func (v *view) named(r *session.LocalCall, i int) *directory.Member {
 }
 
 func troupeDrain(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
-	m := v.named(r, 2)
+	v := newClusterView(s)
+	m := v.memberFromArg(r, 2)
 	switch {
 	case m == nil:
 	case m.State == directory.Down:
 		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot hand anything over: start it again, or give up its "+
-			"data with `troupe cluster forget %[1]s`", called(m)))))
+			"data with `troupe cluster forget %[1]s`", displayName(m)))))
 	default:
-		change(s, r, func(ctx context.Context, c session.Cluster) error { return c.Drain(ctx, m.Number) })
+		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Drain(ctx, m.Number) })
 	}
 }
 
 func troupeForget(s *session.Session, r *session.LocalCall) {
-	yes := len(r.Args) == 4 && is(r, 3, "yes")
-	if len(r.Args) > 3 && !yes {
+	confirmed := len(r.Args) == 4 && argIs(r, 3, "yes")
+	if len(r.Args) > 3 && !confirmed {
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
-	v := viewOf(s)
-	if m := v.named(r, 2); m != nil {
-		removeNode(s, r, m, yes)
+	v := newClusterView(s)
+	if m := v.memberFromArg(r, 2); m != nil {
+		removeNode(s, r, m, confirmed)
 	}
 }
 
 // forgetNode never takes anything from a node that serves, and gives up keys only if
 // the client has said yes to that.
-func removeNode(s *session.Session, r *session.LocalCall, m *directory.Member, yes bool) {
+func removeNode(s *session.Session, r *session.LocalCall, m *directory.Member, confirmed bool) {
 	if m.State != directory.Down {
 		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be forgotten only when it is down: "+
-			"say `troupe cluster drain %[1]s`, then stop it", called(m), m.State))))
+			"say `troupe cluster drain %[1]s`, then stop it", displayName(m), m.State))))
 		return
 	}
-	change(s, r, func(ctx context.Context, c session.Cluster) error {
-		if !yes {
+	runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error {
+		if !confirmed {
 			if st, err := c.Status(ctx); err != nil {
 				return err
 			} else if n := st.Node(m.Number); n != nil && n.Shards > 0 && n.Keys != 0 && n.StoredAt == 0 {
-				return unconfirmed(n)
+				return errUnconfirmedLoss(n)
 			}
 		}
 		return c.Remove(ctx, m.Number)
@@ -309,7 +309,7 @@ func removeNode(s *session.Session, r *session.LocalCall, m *directory.Member, y
 }
 
 // unconfirmed says what is lost with a node, to a client that may not know.
-func unconfirmed(n *session.NodeStatus) reply.Error {
+func errUnconfirmedLoss(n *session.NodeStatus) reply.Error {
 	if n.StaleAt != 0 {
 		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so its latest writes are lost for good if it "+
 			"is forgotten: say TROUPE FORGET %[1]s YES if that is meant", n.Name))
@@ -319,28 +319,28 @@ func unconfirmed(n *session.NodeStatus) reply.Error {
 		has = "has on its disk"
 	}
 	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which are lost for good if it is forgotten: "+
-		"start it again, or say TROUPE FORGET %[1]s YES", n.Name, has, keyCount(n.Keys), n.Shards))
+		"start it again, or say TROUPE FORGET %[1]s YES", n.Name, has, formatKeyCount(n.Keys), n.Shards))
 }
 
 // troupeRecover gives up what the missing nodes had only if the client has said yes to that.
 func troupeRecover(s *session.Session, r *session.LocalCall) {
-	yes := len(r.Args) == 3 && is(r, 2, "yes")
-	if len(r.Args) > 2 && !yes {
+	confirmed := len(r.Args) == 3 && argIs(r, 2, "yes")
+	if len(r.Args) > 2 && !confirmed {
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
 	c := s.Server.Recoverer()
 	if c == nil {
-		r.Out.Error(cmp.Or(s.Server.Loading(), errAlone))
+		r.Out.Error(cmp.Or(s.Server.Loading(), errIsolated))
 		return
 	}
-	await(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
-		if !yes {
+	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+		if !confirmed {
 			if st, err := c.Status(ctx); err != nil {
 				return nil, err
 			} else if m := st.Missing; m != nil && m.Shards > 0 {
 				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which are lost for good if the cluster goes on "+
-					"without: start these nodes again, or say TROUPE RECOVER YES", strings.Join(m.Nodes, ", "), keyCount(m.Keys), m.Shards))
+					"without: start these nodes again, or say TROUPE RECOVER YES", strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards))
 			}
 		}
 		return (*reply.Writer).OK, c.Recover(ctx)
@@ -348,7 +348,7 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 }
 
 // keyCount is a number of keys, which may not be known.
-func keyCount(keys int64) string {
+func formatKeyCount(keys int64) string {
 	if keys == session.Unknown {
 		return "an unknown number of"
 	}
@@ -356,13 +356,13 @@ func keyCount(keys int64) string {
 }
 
 func troupeMove(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
+	v := newClusterView(s)
 	shard, ok := num.ParseInt(r.Args[2])
 	if !ok || shard < 0 || shard >= int64(len(v.topo.Assignments)) {
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR no such shard: their numbers are 0 to %d", len(v.topo.Assignments)-1)))
 		return
 	}
-	m := v.named(r, 3)
+	m := v.memberFromArg(r, 3)
 	if m == nil {
 		return
 	}
@@ -372,21 +372,21 @@ func troupeMove(s *session.Session, r *session.LocalCall) {
 	case assigned.Primary == m.Number && assigned.MoveTarget == 0:
 		r.Out.OK()
 	case m.State != directory.Up:
-		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is %s and takes no shards", called(m), m.State)))
+		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is %s and takes no shards", displayName(m), m.State)))
 	case primary == nil || primary.State == directory.Down:
 		r.Out.Error(reply.Error(fmt.Sprintf("ERR shard %d is on a node that is down, so there is nothing to move", shard)))
 	default:
-		change(s, r, func(ctx context.Context, c session.Cluster) error { return c.Move(ctx, int(shard), m.Number) })
+		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Move(ctx, int(shard), m.Number) })
 	}
 }
 
 func troupeRebalance(s *session.Session, r *session.LocalCall) {
 	c := s.Server.Cluster
 	if c == nil {
-		r.Out.Error(errAlone)
+		r.Out.Error(errIsolated)
 		return
 	}
-	await(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
 		moves, err := c.Rebalance(ctx)
 		return func(w *reply.Writer) { w.Int(int64(moves)) }, err
 	})
@@ -394,15 +394,15 @@ func troupeRebalance(s *session.Session, r *session.LocalCall) {
 
 func troupeStatus(s *session.Session, r *session.LocalCall) {
 	c := s.Server.Recoverer()
-	switch why := s.Server.Loading(); {
-	case c == nil && why != "":
-		r.Out.Error(why)
+	switch reason := s.Server.Loading(); {
+	case c == nil && reason != "":
+		r.Out.Error(reason)
 		return
 	case c == nil:
-		runProgram(s, r, troupeAloneName)
+		runProgram(s, r, isolatedStatusName)
 		return
 	}
-	await(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+	replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
 		st, err := c.Status(ctx)
 		return func(w *reply.Writer) { writeStatus(w, st) }, err
 	})
@@ -417,27 +417,27 @@ func writeStatus(w *reply.Writer, st *session.ClusterStatus) {
 	w.Bulk(text)
 }
 
-const troupeAloneName = "~troupealone"
+const isolatedStatusName = "~troupealone"
 
 // ~troupealone is TROUPE STATUS of a node on its own, which has all shards.
 var isolatedStatusSpec = command.Spec{
-	Name: troupeAloneName, Number: 308, Group: command.GroupServer, Arity: 1,
+	Name: isolatedStatusName, Number: 308, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal, Route: command.RouteBroadcast,
 }
 
-func statusAlone(t *saga.Tx) {
+func isolatedStatus(t *saga.Tx) {
 	s := t.Call.Local.(*session.Session)
-	v := viewOf(s)
-	here := *v.topo
-	here.Members = v.members
-	st := session.StatusOf(&here)
+	v := newClusterView(s)
+	topo := *v.topo
+	topo.Members = v.members
+	st := session.StatusOf(&topo)
 	steps := t.Steps(t.Shards())
 	for i := range steps {
 		steps[i] = saga.Step{Cmd: t.Find(admin.StatsName), Args: t.Args[:1], Shard: i}
 	}
 	t.Do(steps)
-	node := st.Node(here.Self)
-	node.Keys, node.Since, node.Heard = 0, s.Server.Started.UnixMilli(), t.Call.Now
+	node := st.Node(topo.Self)
+	node.Keys, node.Since, node.LastHeartbeat = 0, s.Server.Started.UnixMilli(), t.Call.Now
 	for i := range steps {
 		var f admin.Stats
 		f.AddReply(steps[i].Reply)

@@ -15,17 +15,17 @@ import (
 )
 
 // view is the directory as a client of this node is to see it.
-type view struct {
+type clusterView struct {
 	topo    *directory.Topology
 	members []directory.Member
 	me      *directory.Member // this node, in members if it is one
-	links   []session.Link
+	links   []session.PeerLink
 }
 
 // viewOf fills in what a node on its own does not say of itself in its directory:
 // the client knows it by the address that it has come to.
-func viewOf(s *session.Session) view {
-	v := view{topo: s.Server.Env.Topology.Load()}
+func newClusterView(s *session.Session) clusterView {
+	v := clusterView{topo: s.Server.Env.Topology.Load()}
 	v.members = slices.Clone(v.topo.Members)
 	if c := s.Server.Cluster; c != nil {
 		v.links = c.Links()
@@ -37,28 +37,28 @@ func viewOf(s *session.Session) view {
 		v.me.ID = s.Server.RunID
 	}
 	if v.me.ClientPort == 0 {
-		v.me.ClientPort, v.me.ClusterModePort = s.Server.Ports.Plain.Number, s.Server.Ports.Slots.Number
+		v.me.ClientPort, v.me.ClusterModePort = s.Server.Ports.Plain.Number, s.Server.Ports.ClusterMode.Number
 	}
 	if local, err := netip.ParseAddrPort(s.Conn.Local); v.me.Host == "" && err == nil {
 		v.me.Host = local.Addr().Unmap().String()
 	}
-	v.me.Announced = settings.Announced(s.Server.Config)
+	v.me.Announced = settings.AnnouncedAddress(s.Server.Config)
 	return v
 }
 
 // member returns the member with this number, nil if there is none.
-func (v *view) member(n directory.MemberNumber) *directory.Member {
-	return v.where(func(m *directory.Member) bool { return m.Number == n })
+func (v *clusterView) member(n directory.MemberNumber) *directory.Member {
+	return v.findMember(func(m *directory.Member) bool { return m.Number == n })
 }
 
 // byID finds a member as CLUSTER names it, nil if there is none.
-func (v *view) byID(id []byte) *directory.Member {
-	return v.where(func(m *directory.Member) bool { return m.ID == string(id) })
+func (v *clusterView) byID(id []byte) *directory.Member {
+	return v.findMember(func(m *directory.Member) bool { return m.ID == string(id) })
 }
 
-func (v *view) where(is func(*directory.Member) bool) *directory.Member {
+func (v *clusterView) findMember(match func(*directory.Member) bool) *directory.Member {
 	for i := range v.members {
-		if is(&v.members[i]) {
+		if match(&v.members[i]) {
 			return &v.members[i]
 		}
 	}
@@ -67,7 +67,7 @@ func (v *view) where(is func(*directory.Member) bool) *directory.Member {
 
 // find finds a member as people name it: by name, identity, the beginning of one,
 // or address. It is nil for what names none, or several.
-func (v *view) find(arg []byte) *directory.Member {
+func (v *clusterView) resolve(arg []byte) *directory.Member {
 	const shortest = 4 // digits of an identity
 	w := string(arg)
 	var found []*directory.Member
@@ -76,7 +76,7 @@ func (v *view) find(arg []byte) *directory.Member {
 		switch {
 		case m.ID == w || m.Name == w && w != "":
 			return m
-		case address(m) == w, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)) == w, len(w) >= shortest && strings.HasPrefix(m.ID, w):
+		case clientAddress(m) == w, net.JoinHostPort(m.Host, strconv.Itoa(m.ClientPort)) == w, len(w) >= shortest && strings.HasPrefix(m.ID, w):
 			found = append(found, m)
 		}
 	}
@@ -86,41 +86,41 @@ func (v *view) find(arg []byte) *directory.Member {
 	return found[0]
 }
 
-func address(m *directory.Member) string { return fmt.Sprintf("%s:%d", m.Host, m.ClientPort) }
+func clientAddress(m *directory.Member) string { return fmt.Sprintf("%s:%d", m.Host, m.ClientPort) }
 
 // called is what people call a member.
-func called(m *directory.Member) string {
+func displayName(m *directory.Member) string {
 	switch {
 	case m.Name != "":
 		return m.Name
 	case m.Host != "":
-		return address(m)
+		return clientAddress(m)
 	}
 	return m.ID
 }
 
 // span is a range of slots with one owner.
-type span struct {
+type slotRange struct {
 	first, last int
 	primary     directory.MemberNumber
 }
 
 // spans are all ranges, as long as can be, in the order of slots.
-func (v *view) spans() (list []span) {
+func (v *clusterView) slotRanges() (list []slotRange) {
 	for i, p := range v.topo.Assignments {
 		first, count := directory.SlotRange(i, len(v.topo.Assignments))
 		if n := len(list); n > 0 && list[n-1].primary == p.Primary {
 			list[n-1].last = first + count - 1
 			continue
 		}
-		list = append(list, span{first, first + count - 1, p.Primary})
+		list = append(list, slotRange{first, first + count - 1, p.Primary})
 	}
 	return list
 }
 
 // epoch is what Redis calls the configuration epoch of a node: it grows when the
 // node is given a shard.
-func (v *view) epoch(n directory.MemberNumber) (newest uint64) {
+func (v *clusterView) epoch(n directory.MemberNumber) (newest uint64) {
 	for _, p := range v.topo.Assignments {
 		if p.Primary == n {
 			newest = max(newest, p.Epoch)
@@ -131,21 +131,21 @@ func (v *view) epoch(n directory.MemberNumber) (newest uint64) {
 
 // linked tells whether this node is connected with the member, and when it heard
 // of it last, Unix milliseconds.
-func (v *view) linked(m *directory.Member) (up bool, heard int64) {
+func (v *clusterView) linkState(m *directory.Member) (up bool, lastSeen int64) {
 	for _, l := range v.links {
 		if l.Peer == m.Number {
-			up, heard = up || l.Up, max(heard, l.Heard)
+			up, lastSeen = up || l.Up, max(lastSeen, l.LastReceived)
 		}
 	}
-	return up, heard
+	return up, lastSeen
 }
 
 // clusterInfo says what a client meets here: a node that has lost touch with most of the
 // cluster serves nothing, and what a node has that does not answer is not served either.
 func clusterInfo(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
+	v := newClusterView(s)
 	assigned, failed, suspected, size := 0, 0, 0, map[directory.MemberNumber]bool{}
-	for _, sp := range v.spans() {
+	for _, sp := range v.slotRanges() {
 		primary := v.topo.Member(sp.primary)
 		if primary == nil {
 			continue
@@ -187,18 +187,18 @@ func unreachable(srv *session.Server, m *directory.Member) bool {
 // clusterNodes shows a shard that moves at the node that serves it: there is
 // nothing that clients have to do differently meanwhile.
 func clusterNodes(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
-	spans := v.spans()
+	v := newClusterView(s)
+	ranges := v.slotRanges()
 	var out []byte
 	for i := range v.members {
 		m := &v.members[i]
 		flags, link := "master", "connected"
-		var heard int64
+		var lastSeen int64
 		if m.Number == v.topo.Self {
 			flags = "myself,master"
 		} else {
 			var up bool
-			if up, heard = v.linked(m); !up {
+			if up, lastSeen = v.linkState(m); !up {
 				link = "disconnected"
 			}
 		}
@@ -207,11 +207,11 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 		} else if unreachable(s.Server, m) {
 			flags += ",fail?"
 		}
-		if out = fmt.Appendf(out, "%s %s:%d@%d", m.ID, ipOf(s, m), portOf(s, m), m.GossipPort); m.Announced.Hostname != "" {
+		if out = fmt.Appendf(out, "%s %s:%d@%d", m.ID, advertisedIP(s, m), advertisedPort(s, m), m.GossipPort); m.Announced.Hostname != "" {
 			out = fmt.Appendf(out, ",%s", m.Announced.Hostname)
 		}
-		out = fmt.Appendf(out, " %s - 0 %d %d %s", flags, heard, v.epoch(m.Number), link)
-		for _, sp := range spans {
+		out = fmt.Appendf(out, " %s - 0 %d %d %s", flags, lastSeen, v.epoch(m.Number), link)
+		for _, sp := range ranges {
 			if sp.primary != m.Number {
 				continue
 			}
@@ -227,10 +227,10 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 // clusterSlots shows the slots of a node that is down with that node, as Redis
 // does: CLUSTER SHARDS and NODES say that it is down.
 func clusterSlots(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
-	spans := slices.DeleteFunc(v.spans(), func(sp span) bool { return v.member(sp.primary) == nil })
-	r.Out.Array(len(spans))
-	for _, sp := range spans {
+	v := newClusterView(s)
+	ranges := slices.DeleteFunc(v.slotRanges(), func(sp slotRange) bool { return v.member(sp.primary) == nil })
+	r.Out.Array(len(ranges))
+	for _, sp := range ranges {
 		m := v.member(sp.primary)
 		r.Out.Array(3)
 		r.Out.Int(int64(sp.first))
@@ -242,13 +242,13 @@ func clusterSlots(s *session.Session, r *session.LocalCall) {
 // clusterShards shows what Redis calls shards: a node with its replicas and all
 // its slots.
 func clusterShards(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
-	spans := v.spans()
+	v := newClusterView(s)
+	ranges := v.slotRanges()
 	r.Out.Array(len(v.members))
 	for i := range v.members {
 		m := &v.members[i]
 		var bounds []int
-		for _, sp := range spans {
+		for _, sp := range ranges {
 			if sp.primary == m.Number {
 				bounds = append(bounds, sp.first, sp.last)
 			}
@@ -270,23 +270,23 @@ func writeShardNode(s *session.Session, w *reply.Writer, m *directory.Member) {
 	if m.State == directory.Down {
 		health = "fail"
 	}
-	hosts := []string{"ip", ipOf(s, m), "endpoint", endpointOf(s, m)}
+	hosts := []string{"ip", advertisedIP(s, m), "endpoint", advertisedEndpoint(s, m)}
 	if m.Announced.Hostname != "" {
 		hosts = append(hosts, "hostname", m.Announced.Hostname)
 	}
 	w.Map(5 + len(hosts)/2)
-	writeTexts(w, "id", m.ID, "port")
-	w.Int(int64(portOf(s, m)))
-	writeTexts(w, hosts...)
-	writeTexts(w, "role", "master", "replication-offset")
+	writeStrings(w, "id", m.ID, "port")
+	w.Int(int64(advertisedPort(s, m)))
+	writeStrings(w, hosts...)
+	writeStrings(w, "role", "master", "replication-offset")
 	w.Int(0)
 	w.BulkString("health")
 	w.BulkString(health)
 }
 
 func clusterLinks(s *session.Session, r *session.LocalCall) {
-	v := viewOf(s)
-	links := slices.DeleteFunc(slices.Clone(v.links), func(l session.Link) bool { return !l.Up || v.member(l.Peer) == nil })
+	v := newClusterView(s)
+	links := slices.DeleteFunc(slices.Clone(v.links), func(l session.PeerLink) bool { return !l.Up || v.member(l.Peer) == nil })
 	r.Out.Array(len(links))
 	for _, l := range links {
 		direction, events := "to", "r"

@@ -125,7 +125,7 @@ const maxConfigPatterns = 256
 const errManyConfigPatterns reply.Error = "ERR too many patterns: CONFIG GET takes at most 256"
 
 // configPatternRefusal returns why CONFIG GET may not match these arguments, or "" if it may.
-func configPatternRefusal(args [][]byte) reply.Error {
+func checkConfigPatterns(args [][]byte) reply.Error {
 	patterns := 0
 	for _, arg := range args {
 		if _, exact := glob.LiteralPrefix(arg); exact {
@@ -142,19 +142,19 @@ func configPatternRefusal(args [][]byte) reply.Error {
 }
 
 func configGet(s *session.Session, r *session.LocalCall) {
-	if why := configPatternRefusal(r.Args[2:]); why != "" {
-		r.Out.Error(why)
+	if reason := checkConfigPatterns(r.Args[2:]); reason != "" {
+		r.Out.Error(reason)
 		return
 	}
 	pairs := s.Server.Config.Get(r.Args[2:])
 	r.Out.Map(len(pairs))
 	for _, p := range pairs {
-		if own, ok := s.Port.Setting(strings.ToLower(p.Name)); ok {
-			p.Value = own
+		if portValue, ok := s.Port.Setting(strings.ToLower(p.Name)); ok {
+			p.Value = portValue
 		}
 		r.Out.BulkString(p.Name)
 		r.Out.BulkString(p.Value)
 	}
 }
 
-func configHelp(_ *session.Session, r *session.LocalCall) { help(r, configHelpLines) }
+func configHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, configHelpLines) }

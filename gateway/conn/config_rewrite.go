@@ -18,9 +18,9 @@ func configRewrite(s *session.Session, r *session.LocalCall) {
 	rewrite := func() error {
 		return s.Server.Config.Rewrite(func(changes []conf.Change) error { return rewriteFile(s.Server, path, changes) })
 	}
-	answer := func(r *session.LocalCall, result any) {
+	respond := func(r *session.LocalCall, result any) {
 		if err, failed := result.(error); failed {
-			r.Out.Error(plain(s.Server, fmt.Errorf("%s: %w", "Rewriting config file", err)))
+			r.Out.Error(clientError(s.Server, fmt.Errorf("%s: %w", "Rewriting config file", err)))
 			return
 		}
 		r.Out.OK()
@@ -29,9 +29,9 @@ func configRewrite(s *session.Session, r *session.LocalCall) {
 	case path == "":
 		r.Out.Error(errNoConfigFile)
 	case r.Tx != nil:
-		answer(r, rewrite())
+		respond(r, rewrite())
 	default:
-		r.Later(s, func(done func(any)) { go func() { done(rewrite()) }() }, answer)
+		r.Async(s, func(done func(any)) { go func() { done(rewrite()) }() }, respond)
 	}
 }
 
@@ -47,8 +47,8 @@ func rewriteFile(srv *session.Server, path string, changes []conf.Change) error 
 	// A secret that has a file of its own stays out of this one.
 	secrets := strings.Fields(srv.Config.Value(settings.SecretsInFiles))
 	changes = slices.DeleteFunc(changes, func(c conf.Change) bool { return slices.Contains(secrets, c.Name) })
-	if users, again := DraftUsers(srv); users.Epoch > 0 && srv.Config.Value("aclfile") == "" {
-		if err := again.Load(path, users.File()); err != nil {
+	if users, draft := DraftUsers(srv); users.Epoch > 0 && srv.Config.Value("aclfile") == "" {
+		if err := draft.Load(path, users.File()); err != nil {
 			return fmt.Errorf("its users could not be read again: %w", err)
 		}
 		c := conf.Change{Name: "user"}

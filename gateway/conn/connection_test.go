@@ -116,11 +116,11 @@ func TestShutdown(t *testing.T) {
 	c.expect("SHUTDOWN SAVE", "-ERR Errors trying to SHUTDOWN. Check logs.")
 	c.expect("SHUTDOWN SAVE NOSAVE", "-ERR syntax error")
 	select {
-	case <-g.Ended():
+	case <-g.Done():
 		t.Fatal("asked to end by a refused command")
 	default:
 	}
 	c.send("SHUTDOWN NOSAVE") // its reply is the end of the connection
-	<-g.Ended()
+	<-g.Done()
 	dial(t, g).expect("SHUTDOWN ABORT", "-ERR No shutdown in progress.")
 }

@@ -78,33 +78,33 @@ var debugHelpLines = []string{
 func debug(s *session.Session, r *session.LocalCall) {
 	n := len(r.Args)
 	switch {
-	case n == 2 && is(r, 1, "help"):
-		help(r, debugHelpLines)
-	case n == 3 && is(r, 1, "sleep"):
+	case n == 2 && argIs(r, 1, "help"):
+		writeHelp(r, debugHelpLines)
+	case n == 3 && argIs(r, 1, "sleep"):
 		debugSleep(s, r)
-	case n == 3 && is(r, 1, "object"):
+	case n == 3 && argIs(r, 1, "object"):
 		runProgram(s, r, debugObjectName)
-	case n > 2 && is(r, 1, "digest-value"):
+	case n > 2 && argIs(r, 1, "digest-value"):
 		runProgram(s, r, debugDigestName)
-	case n == 3 && is(r, 1, "error"):
+	case n == 3 && argIs(r, 1, "error"):
 		r.Out.Error(reply.Error(oneLine(r.Args[2])))
-	case n == 3 && isSwitch(r.Args[1]), n == 2 && is(r, 1, "loadaof"):
-		debugEverywhere(s, r)
-	case n == 3 && is(r, 1, packedThreshold):
+	case n == 3 && isDebugToggle(r.Args[1]), n == 2 && argIs(r, 1, "loadaof"):
+		debugAllNodes(s, r)
+	case n == 3 && argIs(r, 1, packedThreshold):
 		if _, ok := parseThreshold(r.Args[2]); !ok {
 			r.Out.Error(errThreshold)
 			return
 		}
-		debugEverywhere(s, r)
-	case is(r, 1, "reload"):
+		debugAllNodes(s, r)
+	case argIs(r, 1, "reload"):
 		debugReload(s, r)
-	case n == 3 && is(r, 1, "log"):
+	case n == 3 && argIs(r, 1, "log"):
 		slog.Warn("DEBUG LOG", "message", string(r.Args[2][:min(len(r.Args[2]), maxDebugLog)]))
 		r.Out.OK()
-	case n == 3 && is(r, 1, "protocol"):
+	case n == 3 && argIs(r, 1, "protocol"):
 		debugProtocol(r.Out, string(r.Args[2]))
 	default:
-		r.Out.Error(badSubcommand("DEBUG", r.Args[1]))
+		r.Out.Error(errBadSubcommand("DEBUG", r.Args[1]))
 	}
 }
 
@@ -112,9 +112,9 @@ func debug(s *session.Session, r *session.LocalCall) {
 const packedThreshold = "quicklist-packed-threshold"
 
 func parseThreshold(arg []byte) (n uint32, ok bool) {
-	const most = 1<<32 - 1<<20
+	const limit = 1<<32 - 1<<20
 	size, ok := settings.ParseMemory(string(arg))
-	return uint32(size), ok && size <= most
+	return uint32(size), ok && size <= limit
 }
 
 // runProgram runs one of this package's programs on what follows the subcommand.
@@ -128,40 +128,40 @@ func runProgram(s *session.Session, r *session.LocalCall, name string) {
 }
 
 // isSwitch tells whether a subcommand turns something on or off, on all nodes.
-func isSwitch(arg []byte) bool {
-	return sameWord(arg, "set-active-expire") || sameWord(arg, "pause-cron") || sameWord(arg, "set-disable-deny-scripts")
+func isDebugToggle(arg []byte) bool {
+	return equalFold(arg, "set-active-expire") || equalFold(arg, "pause-cron") || equalFold(arg, "set-disable-deny-scripts")
 }
 
 func debugReload(s *session.Session, r *session.LocalCall) {
 	var merge, noFlush bool
 	for i := 2; i < len(r.Args); i++ {
 		switch {
-		case is(r, i, "merge"):
+		case argIs(r, i, "merge"):
 			merge = true
-		case is(r, i, "noflush"):
+		case argIs(r, i, "noflush"):
 			noFlush = true
-		case !is(r, i, "nosave"):
+		case !argIs(r, i, "nosave"):
 			r.Out.Error(errReload)
 			return
 		}
 	}
-	if noFlush && !merge && functionsOf(s, r).Len() > 0 {
+	if noFlush && !merge && visibleFunctions(s, r).Len() > 0 {
 		r.Out.Error("ERR Error trying to load the RDB dump: its libraries of functions are there already, and MERGE was not given")
 		return
 	}
-	debugEverywhere(s, r)
+	debugAllNodes(s, r)
 }
 
 // debugIsWide: what concerns keys is for all nodes.
-func debugIsWide(args [][]byte) bool {
-	return len(args) == 3 && (isSwitch(args[1]) || sameWord(args[1], packedThreshold)) || len(args) > 1 && (sameWord(args[1], "reload") || sameWord(args[1], "loadaof"))
+func debugIsClusterWide(args [][]byte) bool {
+	return len(args) == 3 && (isDebugToggle(args[1]) || equalFold(args[1], packedThreshold)) || len(args) > 1 && (equalFold(args[1], "reload") || equalFold(args[1], "loadaof"))
 }
 
-func debugEverywhere(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		debugShards(s.Server, r.Args)
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "it was not told"))
+func debugAllNodes(s *session.Session, r *session.LocalCall) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		debugLocalNode(s.Server, r.Args)
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "it was not told"))
 			return
 		}
 		r.Out.OK()
@@ -169,27 +169,27 @@ func debugEverywhere(s *session.Session, r *session.LocalCall) {
 }
 
 // debugHere is for what debugIsWide names.
-func debugHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	debugShards(srv, args)
+func debugForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	debugLocalNode(srv, args)
 	w.OK()
 }
 
-func debugShards(srv *session.Server, args [][]byte) {
-	if sameWord(args[1], "set-active-expire") {
+func debugLocalNode(srv *session.Server, args [][]byte) {
+	if equalFold(args[1], "set-active-expire") {
 		setActiveExpire(srv, leadingInt(args[2]) != 0)
 		return
 	}
-	if sameWord(args[1], "set-disable-deny-scripts") {
+	if equalFold(args[1], "set-disable-deny-scripts") {
 		srv.Env.ScriptsDebug.Store(leadingInt(args[2]) != 0)
 		return
 	}
-	if sameWord(args[1], "pause-cron") {
+	if equalFold(args[1], "pause-cron") {
 		paused := leadingInt(args[2]) != 0
 		srv.PauseReaping(paused)
 		setActiveExpire(srv, !paused)
 		return
 	}
-	if sameWord(args[1], packedThreshold) {
+	if equalFold(args[1], packedThreshold) {
 		n, _ := parseThreshold(args[2])
 		quicklist.SetPlainThreshold(n)
 		return
@@ -198,7 +198,7 @@ func debugShards(srv *session.Server, args [][]byte) {
 		reload := shard.Func(func(e *engine.Engine) {
 			if err := dump.Reload(e, i, len(srv.Env.Shards), srv.Engine.Load()); err != nil {
 				slog.Error("the keys of a shard are not what a file makes of them: they stay as they were", "shard", i, "error", err)
-				srv.Recovered(err)
+				srv.RecordPanic(err)
 			}
 		})
 		if h.Mailbox.TryLockSpin() {
@@ -236,14 +236,14 @@ func debugSleep(s *session.Session, r *session.LocalCall) {
 		r.Out.OK()
 		return
 	}
-	long := time.Duration(min(secs, maxSleep.Seconds()) * float64(time.Second))
+	duration := time.Duration(min(secs, maxSleep.Seconds()) * float64(time.Second))
 	if r.Tx != nil {
-		time.Sleep(long)
+		time.Sleep(duration)
 		r.Out.OK()
 		return
 	}
-	answer := s.Postpone()
-	time.AfterFunc(long, func() { answer((*reply.Writer).OK) })
+	respond := s.Postpone()
+	time.AfterFunc(duration, func() { respond((*reply.Writer).OK) })
 }
 
 // debugProtocol replies with a value of the type, to try clients with.
@@ -272,10 +272,10 @@ func debugAggregate(w *reply.Writer, name string) {
 	switch {
 	case name == "array":
 		w.Array(3)
-		threeInts(w)
+		writeThreeInts(w)
 	case name == "set":
 		w.Set(3)
-		threeInts(w)
+		writeThreeInts(w)
 	case name == "map":
 		w.Map(3)
 		for i := range 3 {
@@ -299,7 +299,7 @@ func debugAggregate(w *reply.Writer, name string) {
 	}
 }
 
-func threeInts(w *reply.Writer) {
+func writeThreeInts(w *reply.Writer) {
 	for i := range 3 {
 		w.Int(int64(i))
 	}

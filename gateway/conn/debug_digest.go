@@ -46,7 +46,7 @@ func (d *digest) mix(b []byte) {
 }
 
 // entries mixes the entries of a stream, as XRANGE has answered them.
-func (d *digest) entries(response []byte) {
+func (d *digest) mixStreamEntries(response []byte) {
 	all, rest := reply.Parse(response)
 	for range all.Len {
 		var v reply.Value
@@ -64,11 +64,11 @@ func (d *digest) entries(response []byte) {
 func digestOf(t *saga.Tx, key []byte) (d digest) {
 	kind, _ := reply.Parse(t.DoOne(t.Find("type"), nil, key))
 	each := func(f func(element []byte), name string, args ...string) {
-		words := [][]byte{nil, key}
+		command := [][]byte{nil, key}
 		for _, a := range args {
-			words = append(words, []byte(a))
+			command = append(command, []byte(a))
 		}
-		reply.Elements(t.DoOne(t.Find(name), words...), func(v reply.Value) { f(v.Bulk) })
+		reply.Elements(t.DoOne(t.Find(name), command...), func(v reply.Value) { f(v.Bulk) })
 	}
 	pairs := func() func([]byte) {
 		var pair *digest
@@ -102,7 +102,7 @@ func digestOf(t *saga.Tx, key []byte) (d digest) {
 		each(pairs(), "hgetall")
 	case "stream":
 		d.mix([]byte{0, 0, 0, 6})
-		d.entries(t.DoOne(t.Find("xrange"), nil, key, []byte("-"), []byte("+")))
+		d.mixStreamEntries(t.DoOne(t.Find("xrange"), nil, key, []byte("-"), []byte("+")))
 	default:
 		return d
 	}

@@ -13,20 +13,20 @@ import (
 
 // portOf is where a client of a port finds the same one of a member. A member that knows no port for a Redis Cluster is
 // a node of one at its only port.
-func portOf(s *session.Session, m *directory.Member) int {
+func advertisedPort(s *session.Session, m *directory.Member) int {
 	switch ports := &s.Server.Ports; {
 	case s.Port == &ports.Secure && m.Announced.TLSPort != 0:
 		return int(m.Announced.TLSPort)
-	case s.Port.Cluster && s.Port.TLS == ports.Slots.TLS:
+	case s.Port.ClusterMode && s.Port.TLS == ports.ClusterMode.TLS:
 		return cmp.Or(int(m.Announced.ClusterModePort), m.ClusterModePort, m.ClientPort)
 	}
 	return cmp.Or(int(m.Announced.ClientPort), m.ClientPort)
 }
 
 // ipOf returns a member's address. Nodes that know each other by a loopback address are on the machine that the client has come to.
-func ipOf(s *session.Session, m *directory.Member) string {
-	own, _ := netip.ParseAddr(m.Host) // a name is no loopback address
-	if local, err := netip.ParseAddrPort(s.Conn.Local); err == nil && own.IsLoopback() && !local.Addr().IsLoopback() {
+func advertisedIP(s *session.Session, m *directory.Member) string {
+	addr, _ := netip.ParseAddr(m.Host) // a name is no loopback address
+	if local, err := netip.ParseAddrPort(s.Conn.Local); err == nil && addr.IsLoopback() && !local.Addr().IsLoopback() {
 		return cmp.Or(m.Announced.IP, local.Addr().Unmap().String())
 	}
 	return cmp.Or(m.Announced.IP, m.Host)
@@ -37,37 +37,37 @@ func endpointType(s *session.Session) string {
 }
 
 // hostOf returns a member's name if it has one and names are preferred, else its address.
-func hostOf(s *session.Session, m *directory.Member) string {
+func advertisedHost(s *session.Session, m *directory.Member) string {
 	if m.Announced.Hostname != "" && endpointType(s) == "hostname" {
 		return m.Announced.Hostname
 	}
-	return ipOf(s, m)
+	return advertisedIP(s, m)
 }
 
 // endpointOf is hostOf for clients of a Redis Cluster. "" tells them to use the host that they have asked.
-func endpointOf(s *session.Session, m *directory.Member) string {
+func advertisedEndpoint(s *session.Session, m *directory.Member) string {
 	if endpointType(s) == "unknown-endpoint" {
 		return ""
 	}
-	return hostOf(s, m)
+	return advertisedHost(s, m)
 }
 
 // writeSlotsNode writes a member for CLUSTER SLOTS: its endpoint, port and identity, and its other addresses.
 func writeSlotsNode(s *session.Session, w *reply.Writer, m *directory.Member) {
-	endpoint := endpointOf(s, m)
+	endpoint := advertisedEndpoint(s, m)
 	if w.Array(4); endpoint == "" {
 		w.Null()
 	} else {
 		w.BulkString(endpoint)
 	}
-	w.Int(int64(portOf(s, m)))
+	w.Int(int64(advertisedPort(s, m)))
 	w.BulkString(m.ID)
-	var others []string
-	for _, pair := range [][]string{{"ip", ipOf(s, m)}, {"hostname", m.Announced.Hostname}} {
+	var metadata []string
+	for _, pair := range [][]string{{"ip", advertisedIP(s, m)}, {"hostname", m.Announced.Hostname}} {
 		if pair[1] != "" && pair[1] != endpoint {
-			others = append(others, pair...)
+			metadata = append(metadata, pair...)
 		}
 	}
-	w.Map(len(others) / 2)
-	writeTexts(w, others...)
+	w.Map(len(metadata) / 2)
+	writeStrings(w, metadata...)
 }

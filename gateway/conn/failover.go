@@ -28,7 +28,7 @@ var failoverSpec = command.Spec{
 
 // failover says what to do instead. It does not drain the node: who asks for an exchange of roles does not want that to leave.
 func failover(s *session.Session, r *session.LocalCall) {
-	if len(r.Args) == 2 && is(r, 1, "abort") {
+	if len(r.Args) == 2 && argIs(r, 1, "abort") {
 		r.Out.Error("ERR No failover in progress.")
 		return
 	}

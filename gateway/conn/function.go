@@ -13,15 +13,15 @@ import (
 
 var functionCommands = []session.Command{
 	{Spec: &functionSpec},
-	{Spec: &functionDeleteSpec, Run: functionDelete, Here: functionVersionHere, InTurn: true},
+	{Spec: &functionDeleteSpec, Run: functionDelete, ForPeer: functionVersionForPeer, AlsoInTx: true},
 	{Spec: &functionDumpSpec, Run: functionDump},
-	{Spec: &functionFlushSpec, Run: functionFlush, Here: functionVersionHere, InTurn: true},
+	{Spec: &functionFlushSpec, Run: functionFlush, ForPeer: functionVersionForPeer, AlsoInTx: true},
 	{Spec: &functionHelpSpec, Run: functionHelp},
-	{Spec: &functionKillSpec, Run: functionKill.run, Here: functionKill.here},
+	{Spec: &functionKillSpec, Run: functionKill.run, ForPeer: functionKill.forPeer},
 	{Spec: &functionListSpec, Run: functionList},
-	{Spec: &functionLoadSpec, Run: functionLoad, Here: functionVersionHere, InTurn: true, Prepare: prepareLoad},
-	{Spec: &functionRestoreSpec, Run: functionRestore, Here: functionVersionHere, InTurn: true, Prepare: prepareRestore},
-	{Spec: &functionStatsSpec, Run: functionStats, Here: functionStatsHere},
+	{Spec: &functionLoadSpec, Run: functionLoad, ForPeer: functionVersionForPeer, AlsoInTx: true, Prepare: prepareLoad},
+	{Spec: &functionRestoreSpec, Run: functionRestore, ForPeer: functionVersionForPeer, AlsoInTx: true, Prepare: prepareRestore},
+	{Spec: &functionStatsSpec, Run: functionStats, ForPeer: functionStatsForPeer},
 }
 
 // luaEngine is the name of the only engine.
@@ -48,10 +48,10 @@ var functionHelpLines = []string{
 	"    names; APPEND, the default, fails if there are such.",
 }
 
-func functionHelp(_ *session.Session, r *session.LocalCall) { help(r, functionHelpLines) }
+func functionHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, functionHelpLines) }
 
 // functionsOf returns the libraries as a call sees them.
-func functionsOf(s *session.Session, r *session.LocalCall) *script.Functions {
+func visibleFunctions(s *session.Session, r *session.LocalCall) *script.Functions {
 	if r.Tx != nil {
 		return r.Tx.Functions()
 	}
@@ -59,17 +59,17 @@ func functionsOf(s *session.Session, r *session.LocalCall) *script.Functions {
 }
 
 func functionDump(s *session.Session, r *session.LocalCall) {
-	r.Out.Bulk(rdb.LibrariesPayload(functionsOf(s, r).Codes()))
+	r.Out.Bulk(rdb.LibrariesPayload(visibleFunctions(s, r).Codes()))
 }
 
 func functionList(s *session.Session, r *session.LocalCall) {
 	var code, named bool
-	libraries := slices.Clone(functionsOf(s, r).Libraries)
+	libraries := slices.Clone(visibleFunctions(s, r).Libraries)
 	for i := 2; i < len(r.Args); i++ {
 		switch {
-		case !code && is(r, i, "withcode"):
+		case !code && argIs(r, i, "withcode"):
 			code = true
-		case !named && is(r, i, "libraryname"):
+		case !named && argIs(r, i, "libraryname"):
 			if i++; i == len(r.Args) {
 				r.Out.Error("ERR library name argument was not given")
 				return
@@ -97,11 +97,11 @@ func writeLibrary(w *reply.Writer, l *script.Library, code bool) {
 	} else {
 		w.Map(3)
 	}
-	writeTexts(w, "library_name", l.Name, "engine", luaEngine, "functions")
+	writeStrings(w, "library_name", l.Name, "engine", luaEngine, "functions")
 	w.Array(len(l.Functions))
 	for _, f := range l.Functions {
 		w.Map(3)
-		if writeTexts(w, "name", f.Name, "description"); f.Description == nil {
+		if writeStrings(w, "name", f.Name, "description"); f.Description == nil {
 			w.Null()
 		} else {
 			w.BulkString(*f.Description)
@@ -114,11 +114,11 @@ func writeLibrary(w *reply.Writer, l *script.Library, code bool) {
 		}
 	}
 	if code {
-		writeTexts(w, "library_code", l.Code)
+		writeStrings(w, "library_code", l.Code)
 	}
 }
 
-func writeTexts(w *reply.Writer, texts ...string) {
+func writeStrings(w *reply.Writer, texts ...string) {
 	for _, text := range texts {
 		w.BulkString(text)
 	}
@@ -130,24 +130,24 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(busy.BusyError())
 		return
 	}
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		call, millis := s.Server.Env.ScriptTracker.Function()
 		for _, t := range a {
-			if other, longer := readFunctionCall(t.Reply); other != nil && longer >= millis {
-				call, millis = other, longer
+			if other, otherMillis := readFunctionCall(t.Reply); other != nil && otherMillis >= millis {
+				call, millis = other, otherMillis
 			}
 		}
-		if silent := s.Server.Silent(a); silent != "" && call == nil {
-			r.Out.Error(errSilent(silent, "whether it runs a function is not known"))
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && call == nil {
+			r.Out.Error(errUnresponsive(unresponsive, "whether it runs a function is not known"))
 			return
 		}
-		w, set := r.Out, functionsOf(s, r)
+		w, set := r.Out, visibleFunctions(s, r)
 		w.Map(2)
 		if w.BulkString("running_script"); call == nil {
 			w.Null()
 		} else {
 			w.Map(3)
-			writeTexts(w, "name", call.Name, "command")
+			writeStrings(w, "name", call.Name, "command")
 			w.Array(len(call.Args))
 			for _, arg := range call.Args {
 				w.Bulk(arg)
@@ -167,7 +167,7 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 }
 
 // functionStatsHere replies with the milliseconds, the name and the words of this node's oldest call, or with an empty array.
-func functionStatsHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+func functionStatsForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	call, millis := srv.Env.ScriptTracker.Function()
 	if call == nil {
 		w.Array(0)

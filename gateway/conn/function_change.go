@@ -30,10 +30,10 @@ const (
 var errLibrariesFull = reply.Error(fmt.Sprintf("ERR all libraries of functions together may have %d KiB", catalog.MaxLibraryBytes>>10))
 
 // swapAgain is how long a change waits for this node to learn of one that came first.
-const swapAgain = 5 * time.Millisecond
+const swapRetryInterval = 5 * time.Millisecond
 
 // libraryEdit returns what a command makes of the libraries, or a reply.Error. It may be called more than once.
-type libraryEdit func(was *script.Functions) (*script.Functions, error)
+type libraryEdit func(current *script.Functions) (*script.Functions, error)
 
 // libraryReader returns the libraries that a command brings. Its first call compiles and runs their code, so it must
 // not be made on an event loop.
@@ -91,7 +91,7 @@ func readerOf(r *session.LocalCall, create func() libraryReader) libraryReader {
 func functionLoad(s *session.Session, r *session.LocalCall) {
 	last := len(r.Args) - 1
 	for i := 2; i < last; i++ {
-		if !is(r, i, "replace") {
+		if !argIs(r, i, "replace") {
 			r.Out.Error(reply.Error("ERR Unknown option given: " + oneLine(r.Args[i])))
 			return
 		}
@@ -100,43 +100,43 @@ func functionLoad(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errLibrariesFull)
 		return
 	}
-	code, replace, toAll := string(r.Args[last]), last > 2, s.Port.Cluster
+	code, replace, idempotent := string(r.Args[last]), last > 2, s.Port.ClusterMode
 	name, err := script.LibraryName(code)
 	if err != nil {
 		r.Out.Error(libraryError(s.Server, err))
 		return
 	}
 	read := readerOf(r, func() libraryReader { return codeReader(s.Server, code) })
-	changeFunctions(s, r, func(w *reply.Writer) { w.BulkString(name) }, func(was *script.Functions) (*script.Functions, error) {
-		switch old := was.Library(name); {
-		case old != nil && old.Code == code && (replace || toAll):
-			return was, nil
+	changeFunctions(s, r, func(w *reply.Writer) { w.BulkString(name) }, func(current *script.Functions) (*script.Functions, error) {
+		switch old := current.Library(name); {
+		case old != nil && old.Code == code && (replace || idempotent):
+			return current, nil
 		case old != nil && !replace:
 			return nil, reply.Error("ERR Library '" + name + "' already exists")
 		}
-		more, err := read()
+		added, err := read()
 		if err != nil {
 			return nil, err
 		}
-		return was.With(more, replace)
+		return current.With(added, replace)
 	})
 }
 
 func functionDelete(s *session.Session, r *session.LocalCall) {
-	name, toAll := string(r.Args[2]), s.Port.Cluster
-	changeFunctions(s, r, (*reply.Writer).OK, func(was *script.Functions) (*script.Functions, error) {
-		if toAll && was.Library(name) == nil {
-			return was, nil
+	name, idempotent := string(r.Args[2]), s.Port.ClusterMode
+	changeFunctions(s, r, (*reply.Writer).OK, func(current *script.Functions) (*script.Functions, error) {
+		if idempotent && current.Library(name) == nil {
+			return current, nil
 		}
-		return was.Without(name)
+		return current.Without(name)
 	})
 }
 
 func functionFlush(s *session.Session, r *session.LocalCall) {
 	switch {
 	case len(r.Args) > 3:
-		r.Out.Error(badSubcommand("FUNCTION", r.Args[1]))
-	case len(r.Args) == 3 && !is(r, 2, "sync") && !is(r, 2, "async"):
+		r.Out.Error(errBadSubcommand("FUNCTION", r.Args[1]))
+	case len(r.Args) == 3 && !argIs(r, 2, "sync") && !argIs(r, 2, "async"):
 		r.Out.Error(errFlushOption)
 	default:
 		changeFunctions(s, r, (*reply.Writer).OK, func(*script.Functions) (*script.Functions, error) { return &script.Functions{}, nil })
@@ -145,26 +145,26 @@ func functionFlush(s *session.Session, r *session.LocalCall) {
 
 func functionRestore(s *session.Session, r *session.LocalCall) {
 	given := len(r.Args) == 4
-	flush, replace := given && is(r, 3, "flush"), given && is(r, 3, "replace")
+	flush, replace := given && argIs(r, 3, "flush"), given && argIs(r, 3, "replace")
 	switch {
 	case len(r.Args) > 4:
-		r.Out.Error(badSubcommand("FUNCTION", r.Args[1]))
+		r.Out.Error(errBadSubcommand("FUNCTION", r.Args[1]))
 		return
-	case given && !flush && !replace && !is(r, 3, "append"):
+	case given && !flush && !replace && !argIs(r, 3, "append"):
 		r.Out.Error(errRestorePolicy)
 		return
 	}
-	toAll := s.Port.Cluster
+	idempotent := s.Port.ClusterMode
 	read := readerOf(r, func() libraryReader { return payloadReader(s.Server, r.Args[2]) })
-	changeFunctions(s, r, (*reply.Writer).OK, func(was *script.Functions) (*script.Functions, error) {
-		more, err := read()
+	changeFunctions(s, r, (*reply.Writer).OK, func(current *script.Functions) (*script.Functions, error) {
+		added, err := read()
 		switch {
 		case err != nil || flush:
-			return more, err
-		case toAll && was.Includes(more):
-			return was, nil
+			return added, err
+		case idempotent && current.Includes(added):
+			return current, nil
 		}
-		return was.With(more, replace)
+		return current.With(added, replace)
 	})
 }
 
@@ -183,56 +183,56 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 		return err
 	}
 	// A node that does not answer is waited for until its lease is over. It gets no other one before it has the change.
-	everywhere := func(a session.Answers) bool {
-		have := 0
+	allApplied := func(a session.PeerReplies) bool {
+		applied := 0
 		a.Each(func(_ directory.MemberNumber, v reply.Value) {
 			if uint64(v.Int) >= version {
-				have++
+				applied++
 			}
 		})
-		return have == len(a)
+		return applied == len(a)
 	}
-	inCatalog(s, r, catalogWait, swap, func(r *session.LocalCall, err error) {
+	runCatalogOp(s, r, catalogTimeout, swap, func(r *session.LocalCall, err error) {
 		switch {
 		case err != nil:
 			r.Out.Error(libraryError(s.Server, err))
 		case version == 0: // there never were any
 			done(r.Out)
 		default:
-			r.AskUntil(s, nil, everywhere, func(r *session.LocalCall, _ session.Answers) { done(r.Out) })
+			r.QueryUntil(s, nil, allApplied, func(r *session.LocalCall, _ session.PeerReplies) { done(r.Out) })
 		}
 	})
 }
 
 // swapFunctions changes the libraries in the catalog and on this node, and returns their version.
 func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (version uint64, err error) {
-	for ; ctx.Err() == nil; time.Sleep(swapAgain) {
+	for ; ctx.Err() == nil; time.Sleep(swapRetryInterval) {
 		if srv.Fenced() { // its libraries may be old
 			continue
 		}
-		was := srv.Env.Scripts.Functions()
-		next, err := edit(was)
-		if err != nil || slices.Equal(was.Codes(), next.Codes()) {
-			return was.Version, err
+		current := srv.Env.Scripts.Functions()
+		next, err := edit(current)
+		if err != nil || slices.Equal(current.Codes(), next.Codes()) {
+			return current.Version, err
 		}
 		if next.Bytes() > catalog.MaxLibraryBytes { // also without a catalog, so that the node can read its own file
 			return 0, errLibrariesFull
 		}
 		var swapped bool
-		if c, ok := srv.Cluster.(session.Functions); ok {
-			swapped, err = c.SwapFunctions(ctx, was, next)
+		if c, ok := srv.Cluster.(session.FunctionStore); ok {
+			swapped, err = c.SwapFunctions(ctx, current, next)
 		} else {
-			swapped = srv.Env.Scripts.SetFunctions(was.Version+1, next)
+			swapped = srv.Env.Scripts.SetFunctions(current.Version+1, next)
 		}
 		if swapped || err != nil {
-			return was.Version + 1, err
+			return current.Version + 1, err
 		}
 	}
 	return 0, reply.Error("CLUSTERDOWN this node is not in touch with most of the cluster: the libraries are as they were")
 }
 
 // functionVersionHere replies with the version of this node's libraries.
-func functionVersionHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+func functionVersionForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(srv.Env.Scripts.Functions().Version))
 }
 
@@ -244,5 +244,5 @@ func libraryError(srv *session.Server, err error) reply.Error {
 	case errors.Is(err, rdb.ErrFooter):
 		return "ERR DUMP payload version or checksum are wrong"
 	}
-	return plain(srv, err)
+	return clientError(srv, err)
 }

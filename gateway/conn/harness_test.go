@@ -22,7 +22,7 @@ const patience = 20 * time.Second
 func node(t *testing.T, change ...func(*gateway.Config)) *gateway.Gateway {
 	t.Helper()
 	cfg := gateway.DefaultConfig()
-	cfg.Port, cfg.PortGiven, cfg.Shards, cfg.Loops = 0, true, 4, 2
+	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 2
 	cfg.EnableDebug = "yes"
 	cfg.ColdKeys = -1 // so that few keys are enough for prefetching
 	cfg.Logger = slog.New(slog.DiscardHandler)

@@ -60,7 +60,7 @@ func hello(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	if !s.Authed && !usersOf(s.Server).NoAuthRequired() {
+	if !s.Authed && !currentUsers(s.Server).NoAuthRequired() {
 		r.Out.Error(errHelloNoAuth)
 		return
 	}
@@ -74,12 +74,12 @@ func helloOptions(s *session.Session, r *session.LocalCall) reply.Error {
 	for i := 2; i < len(r.Args); i++ {
 		more := len(r.Args) - 1 - i
 		switch {
-		case is(r, i, "auth") && more >= 2:
+		case argIs(r, i, "auth") && more >= 2:
 			if err := s.Login(r, string(r.Args[i+1]), string(r.Args[i+2])); err != "" {
 				return err
 			}
 			i += 2
-		case is(r, i, "setname") && more >= 1:
+		case argIs(r, i, "setname") && more >= 1:
 			if err := setClientName(s, r.Args[i+1]); err != "" {
 				return err
 			}
@@ -104,7 +104,7 @@ func helloReply(s *session.Session, w *reply.Writer) {
 	w.BulkString("mode")
 	w.BulkString(s.Port.Mode())
 	w.BulkString("role")
-	if s.Server.Limits.Load().Master != nil {
+	if s.Server.Limits.Load().Upstream != nil {
 		w.BulkString("replica")
 	} else {
 		w.BulkString("master")

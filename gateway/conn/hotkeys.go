@@ -17,11 +17,11 @@ import (
 // hotkeysCommands are HOTKEYS of Redis 8.6. They read the samples that the page shows, so tracking costs nothing more.
 var hotkeysCommands = []session.Command{
 	{Spec: &hotkeysSpec},
-	{Spec: &hotkeysGetSpec, Run: hotkeysGet, Here: hotkeysGetHere},
+	{Spec: &hotkeysGetSpec, Run: hotkeysGet, ForPeer: hotkeysGetForPeer},
 	{Spec: &hotkeysHelpSpec, Run: hotkeysHelp},
-	hotkeysChange(&hotkeysResetSpec, hotkeysReset),
-	hotkeysChange(&hotkeysStartSpec, hotkeysStart),
-	hotkeysChange(&hotkeysStopSpec, hotkeysStop),
+	hotkeysCommand(&hotkeysResetSpec, hotkeysReset),
+	hotkeysCommand(&hotkeysStartSpec, hotkeysStart),
+	hotkeysCommand(&hotkeysStopSpec, hotkeysStop),
 }
 
 var hotkeysSpec = command.Spec{
@@ -119,12 +119,12 @@ var hotkeysHelpLines = []string{
 	"    Forgets that.",
 }
 
-func hotkeysHelp(_ *session.Session, r *session.LocalCall) { help(r, hotkeysHelpLines) }
+func hotkeysHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, hotkeysHelpLines) }
 
 // hotkeysChange makes a command that changes the tracking of this node and then, unless that is refused, of all others.
-func hotkeysChange(spec *command.Spec, change func(*session.HotTracking, [][]byte) (*session.HotTracking, reply.Error)) session.Command {
-	here := func(srv *session.Server, args [][]byte) (err reply.Error) {
-		srv.Calls.Hot.Track(func(t *session.HotTracking) *session.HotTracking {
+func hotkeysCommand(spec *command.Spec, change func(*session.HotTracking, [][]byte) (*session.HotTracking, reply.Error)) session.Command {
+	applyLocally := func(srv *session.Server, args [][]byte) (err reply.Error) {
+		srv.Metrics.HotKeys.UpdateTracking(func(t *session.HotTracking) *session.HotTracking {
 			t, err = change(t, args)
 			return t
 		})
@@ -132,15 +132,17 @@ func hotkeysChange(spec *command.Spec, change func(*session.HotTracking, [][]byt
 	}
 	return session.Command{
 		Spec: spec,
-		Here: func(srv *session.Server, args [][]byte, w *reply.Writer) { w.BulkString(string(here(srv, args))) },
+		ForPeer: func(srv *session.Server, args [][]byte, w *reply.Writer) {
+			w.BulkString(string(applyLocally(srv, args)))
+		},
 		Run: func(s *session.Session, r *session.LocalCall) {
-			if err := here(s.Server, r.Args); err != "" {
+			if err := applyLocally(s.Server, r.Args); err != "" {
 				r.Out.Error(err)
 				return
 			}
-			r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-				if silent := s.Server.Silent(a); silent != "" {
-					r.Out.Error(errSilent(silent, "only the other nodes have done it"))
+			r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+					r.Out.Error(errUnresponsive(unresponsive, "only the other nodes have done it"))
 					return
 				}
 				r.Out.OK()
@@ -150,7 +152,7 @@ func hotkeysChange(spec *command.Spec, change func(*session.HotTracking, [][]byt
 }
 
 // How many keys GET shows, as in Redis.
-const usualHotKeys, maxHotKeys = 10, 64
+const defaultHotKeys, maxHotKeys = 10, 64
 
 func hotkeysStart(t *session.HotTracking, args [][]byte) (*session.HotTracking, reply.Error) {
 	now := time.Now()
@@ -161,7 +163,7 @@ func hotkeysStart(t *session.HotTracking, args [][]byte) (*session.HotTracking, 
 	if err != "" {
 		return t, err
 	}
-	next := &session.HotTracking{Began: now, Until: now.Add(math.MaxInt32 * time.Second), Count: usualHotKeys}
+	next := &session.HotTracking{Began: now, Until: now.Add(math.MaxInt32 * time.Second), Count: defaultHotKeys}
 	for ; len(options) > 0; options = options[2:] {
 		if len(options) < 2 {
 			return t, reply.ErrSyntax
@@ -193,7 +195,7 @@ func hotkeysStart(t *session.HotTracking, args [][]byte) (*session.HotTracking, 
 
 // hotkeysMetrics returns the words behind the metrics. As in Redis, a metric that is not tracked may stand beside one that is.
 func hotkeysMetrics(args [][]byte) ([][]byte, reply.Error) {
-	if len(args) < 2 || !sameWord(args[0], "metrics") {
+	if len(args) < 2 || !equalFold(args[0], "metrics") {
 		return nil, "ERR METRICS parameter is required"
 	}
 	n, ok := num.ParseInt(args[1])
@@ -201,7 +203,7 @@ func hotkeysMetrics(args [][]byte) ([][]byte, reply.Error) {
 		return nil, "ERR METRICS count does not match number of metric types provided"
 	}
 	for _, arg := range args[2 : 2+n] {
-		if sameWord(arg, "cpu") {
+		if equalFold(arg, "cpu") {
 			return args[2+n:], ""
 		}
 	}
@@ -223,18 +225,18 @@ func hotkeysReset(t *session.HotTracking, _ [][]byte) (*session.HotTracking, rep
 }
 
 // tracked is what a node's tracking has found. Names are bytes, which JSON keeps as they are.
-type tracked struct {
+type hotKeyResult struct {
 	Names   [][]byte
 	Seconds []float64
 	All     float64
 }
 
-func trackedHere(srv *session.Server) (found tracked, about session.HotTracking) {
-	srv.Calls.Hot.Track(func(t *session.HotTracking) *session.HotTracking {
+func localHotKeys(srv *session.Server) (found hotKeyResult, tracking session.HotTracking) {
+	srv.Metrics.HotKeys.UpdateTracking(func(t *session.HotTracking) *session.HotTracking {
 		if t == nil {
 			return nil
 		}
-		about = session.HotTracking{Began: t.Began, Until: t.Until, Count: t.Count}
+		tracking = session.HotTracking{Began: t.Began, Until: t.Until, Count: t.Count}
 		keys, all := t.Keys()
 		for _, k := range keys {
 			found.Names, found.Seconds = append(found.Names, []byte(k.Name)), append(found.Seconds, k.Busy)
@@ -242,53 +244,53 @@ func trackedHere(srv *session.Server) (found tracked, about session.HotTracking)
 		found.All = all
 		return t
 	})
-	return found, about
+	return found, tracking
 }
 
-func hotkeysGetHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	found, _ := trackedHere(srv)
+func hotkeysGetForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	found, _ := localHotKeys(srv)
 	text, _ := json.Marshal(found) // bytes and finite numbers always have a form
 	w.Bulk(text)
 }
 
 func hotkeysGet(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its hot keys are not known"))
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its hot keys are not known"))
 			return
 		}
-		own, about := trackedHere(s.Server)
-		if about.Count == 0 {
+		local, tracking := localHotKeys(s.Server)
+		if tracking.Count == 0 {
 			r.Out.Null()
 			return
 		}
-		var keys []figures.Key
+		var keys []figures.HotKey
 		all := 0.0
-		add := func(t *tracked) {
+		add := func(t *hotKeyResult) {
 			for i := range min(len(t.Names), len(t.Seconds)) {
-				keys = append(keys, figures.Key{Name: string(t.Names[i]), Busy: t.Seconds[i]})
+				keys = append(keys, figures.HotKey{Name: string(t.Names[i]), Busy: t.Seconds[i]})
 			}
 			all += t.All
 		}
-		add(&own)
+		add(&local)
 		a.Each(func(_ directory.MemberNumber, v reply.Value) {
-			var t tracked
+			var t hotKeyResult
 			if json.Unmarshal(v.Bulk, &t) == nil {
 				add(&t)
 			}
 		})
 		keys = figures.SumKeys(keys, all)
-		writeHotKeys(r.Out, &about, keys[:min(len(keys), about.Count)], all)
+		writeHotKeys(r.Out, &tracking, keys[:min(len(keys), tracking.Count)], all)
 	})
 }
 
-func writeHotKeys(w *reply.Writer, t *session.HotTracking, keys []figures.Key, seconds float64) {
+func writeHotKeys(w *reply.Writer, t *session.HotTracking, keys []figures.HotKey, seconds float64) {
 	now := time.Now()
 	fields := []struct {
 		name  string
 		value int64
 	}{
-		{"tracking-active", flag(t.Active(now))}, {"sample-ratio", session.PickOne}, {"all-commands-all-slots-us", int64(seconds * 1e6)},
+		{"tracking-active", boolToInt(t.Active(now))}, {"sample-ratio", session.FastSampleRatio}, {"all-commands-all-slots-us", int64(seconds * 1e6)},
 		{"collection-start-time-unix-ms", t.Began.UnixMilli()}, {"collection-duration-ms", min(now.Sub(t.Began), t.Until.Sub(t.Began)).Milliseconds()},
 	}
 	w.Array(1)

@@ -36,9 +36,9 @@ var infoSpec = command.Spec{
 
 // Names of the programs of INFO.
 const (
-	infoAllName  = "~info"
-	infoNodeName = "~infonode"
-	infoSomeName = "~infosome"
+	infoAllName     = "~info"
+	infoNodeName    = "~infonode"
+	infoPartialName = "~infosome"
 )
 
 // ~info <totals> [<section> ...] is INFO: at one moment of all shards. ~infosome is the
@@ -54,39 +54,39 @@ var (
 		Flags: command.Internal, Route: command.RouteBroadcast, NodeScoped: true,
 	}
 	infoPartialSpec = command.Spec{
-		Name: infoSomeName, Number: 285, Group: command.GroupServer, Arity: -2,
+		Name: infoPartialName, Number: 285, Group: command.GroupServer, Arity: -2,
 		Flags: command.Internal, Route: command.RouteSaga,
 	}
 )
 
 // usualReport is room for INFO without words.
-const usualReport = 5 << 10
+const typicalInfoBytes = 5 << 10
 
 // report is one INFO.
-type report struct {
-	srv       *session.Server
-	port      *session.Port  // at which INFO was asked for
-	log       *changelog.Log // of the node, nil: nobody needs it
-	all       admin.Stats    // of all shards together
-	portStats admin.Stats    // of those that the port is about
-	own       admin.Stats    // of this node's shards
-	lost      int            // shards that nobody could be asked about
-	totals    totals
-	out       []byte
+type infoReport struct {
+	srv          *session.Server
+	port         *session.Port  // at which INFO was asked for
+	log          *changelog.Log // of the node, nil: nobody needs it
+	clusterStats admin.Stats    // of all shards together
+	portStats    admin.Stats    // of those that the port is about
+	nodeStats    admin.Stats    // of this node's shards
+	shardsDown   int            // shards that nobody could be asked about
+	totals       totals
+	out          []byte
 }
 
 // keyCounters returns the cumulative counters of the node or of the cluster, whichever the port is about.
-func (w *report) keyCounters() keyspace.Counters {
+func (w *infoReport) keyCounters() keyspace.Counters {
 	history := &w.srv.Memory.ClusterHistory
-	if w.port.Cluster {
+	if w.port.ClusterMode {
 		history = &w.srv.Memory.NodeHistory
 	}
-	figures := w.portStats.Clone()
-	figures.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
-	return history.Totals(&figures)
+	sum := w.portStats.Clone()
+	sum.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
+	return history.Totals(&sum)
 }
 
-func (w *report) field(name string, value any) {
+func (w *infoReport) field(name string, value any) {
 	w.out = append(append(w.out, name...), ':')
 	switch v := value.(type) {
 	case string:
@@ -104,7 +104,7 @@ func (w *report) field(name string, value any) {
 }
 
 // fields writes pairs of name and value.
-func (w *report) fields(pairs ...any) {
+func (w *infoReport) fields(pairs ...any) {
 	for i := 0; i < len(pairs); i += 2 {
 		w.field(pairs[i].(string), pairs[i+1])
 	}
@@ -114,8 +114,8 @@ func (w *report) fields(pairs ...any) {
 type section struct {
 	name, title string
 	inDefault   bool
-	ofShards    bool // it shows what the shards know
-	write       func(*report)
+	needsShards bool // it shows what the shards know
+	write       func(*infoReport)
 }
 
 // sections are in Redis's order.
@@ -127,7 +127,7 @@ var sections = []section{
 	{"stats", "Stats", true, true, statsSection},
 	{"replication", "Replication", true, false, replicationSection},
 	{"cpu", "CPU", true, false, cpuSection},
-	{"modules", "Modules", true, false, func(*report) {}},
+	{"modules", "Modules", true, false, func(*infoReport) {}},
 	{"commandstats", "Commandstats", false, false, commandstatsSection},
 	{"errorstats", "Errorstats", true, false, errorstatsSection},
 	{"latencystats", "Latencystats", false, false, latencystatsSection},
@@ -140,30 +140,30 @@ var sections = []section{
 // nodes. In a script other nodes are not asked.
 func info(s *session.Session, r *session.LocalCall) {
 	if r.Tx != nil {
-		infoWith(s, r, nil)
+		infoWithTotals(s, r, nil)
 		return
 	}
 	if !wantsTotals(r.Args) {
-		infoOfNodes(s, r)
+		infoFromPeers(s, r)
 		return
 	}
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) { infoWith(s, r, a) })
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) { infoWithTotals(s, r, a) })
 }
 
-func infoWith(s *session.Session, r *session.LocalCall, a session.Answers) {
+func infoWithTotals(s *session.Session, r *session.LocalCall, a session.PeerReplies) {
 	if r.Tx == nil && s.Server.Fenced() {
 		infoFenced(s, r, a)
 		return
 	}
 	wanted := wantedSections(r.Args[1:])
-	if !asksShards(wanted) {
+	if !needsShardStats(wanted) {
 		s.FlushStats()
-		w := report{srv: s.Server, port: s.Port, log: s.Conn.Log(), lost: len(lostShards(s.Server))}
-		w.sections(wanted)
+		w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), shardsDown: len(unavailableShards(s.Server))}
+		w.writeSections(wanted)
 		r.Out.Verbatim("txt", w.out)
 		return
 	}
-	cmd, args := s.Server.Env.Find(reportName(s, wantsTotals(r.Args))), append([][]byte{nil, addTotals(a).encode()}, r.Args[1:]...)
+	cmd, args := s.Server.Env.Find(infoProgramName(s, wantsTotals(r.Args))), append([][]byte{nil, sumTotals(a).encode()}, r.Args[1:]...)
 	if r.Tx != nil {
 		r.Tx.Then(cmd, args)
 		return
@@ -173,99 +173,99 @@ func infoWith(s *session.Session, r *session.LocalCall, a session.Answers) {
 }
 
 // reportName returns the program that can ask the shards that are there.
-func reportName(s *session.Session, totals bool) string {
+func infoProgramName(s *session.Session, totals bool) string {
 	switch {
-	case s.Port.Cluster && !totals:
+	case s.Port.ClusterMode && !totals:
 		return infoNodeName
-	case len(lostShards(s.Server)) > 0:
-		return infoSomeName
+	case len(unavailableShards(s.Server)) > 0:
+		return infoPartialName
 	}
 	return infoAllName
 }
 
 // infoFenced is INFO of a node that must not serve its shards just now, and asks nobody:
 // whoever looks after it needs it most then.
-func infoFenced(s *session.Session, r *session.LocalCall, a session.Answers) {
+func infoFenced(s *session.Session, r *session.LocalCall, a session.PeerReplies) {
 	s.FlushStats()
-	w := report{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: addTotals(a), out: make([]byte, 0, usualReport)}
+	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(a), out: make([]byte, 0, typicalInfoBytes)}
 	d := s.Server.Env.Topology.Load()
 	for i, h := range s.Server.Env.Shards {
 		if d.IsLocal(i) && h.Mailbox.TryLockSpin() {
 			w.portStats.AddEngine(h.Engine)
 			h.Mailbox.Unlock()
 		} else {
-			w.lost++
+			w.shardsDown++
 		}
 	}
-	w.own = w.portStats
-	w.sections(wantedSections(r.Args[1:]))
+	w.nodeStats = w.portStats
+	w.writeSections(wantedSections(r.Args[1:]))
 	r.Out.Verbatim("txt", w.out)
 }
 
 // lostShards returns the shards that nobody serves.
-func lostShards(srv *session.Server) map[int]bool {
-	lost := map[int]bool{}
+func unavailableShards(srv *session.Server) map[int]bool {
+	unavailable := map[int]bool{}
 	d := srv.Env.Topology.Load()
 	for i := range d.Assignments {
 		primary := d.Assignments[i].Primary
 		if m := d.Member(primary); m == nil || m.State == directory.Down || primary != d.Self && srv.PeerNet.Suspected(primary) {
-			lost[i] = true
+			unavailable[i] = true
 		}
 	}
-	return lost
+	return unavailable
 }
 
 // showInfo asks the shards, so that INFO shows what was done before it.
-func showInfo(t *saga.Tx) {
+func infoProgram(t *saga.Tx) {
 	s := t.Call.Local.(*session.Session)
 	if t.Call.Post == nil { // on the session's loop
 		s.FlushStats()
 	}
-	w := report{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: readTotals(t.Args[1]), out: make([]byte, 0, usualReport)}
-	lost := map[int]bool{}
+	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: decodeTotals(t.Args[1]), out: make([]byte, 0, typicalInfoBytes)}
+	unavailable := map[int]bool{}
 	if t.Cmd.Name != infoAllName {
-		lost = lostShards(w.srv)
+		unavailable = unavailableShards(w.srv)
 	}
-	w.lost = len(lost)
+	w.shardsDown = len(unavailable)
 	if shards := t.LockedShards(); shards != nil {
 		for _, h := range shards {
-			w.all.AddEngine(h.Engine)
+			w.clusterStats.AddEngine(h.Engine)
 		}
-		w.own = w.all
+		w.nodeStats = w.clusterStats
 	} else {
-		w.askShards(t, lost)
+		w.queryShards(t, unavailable)
 	}
-	if w.portStats = w.all; w.port.Cluster {
-		w.portStats = w.own
+	if w.portStats = w.clusterStats; w.port.ClusterMode {
+		w.portStats = w.nodeStats
 	}
 	if string(t.Args[0]) == memoryStatsArg {
-		w.memoryStats(t.Out)
+		w.writeMemoryStats(t.Out)
 		return
 	}
-	w.sections(wantedSections(t.Args[2:]))
+	w.writeSections(wantedSections(t.Args[2:]))
 	t.Out.Verbatim("txt", w.out)
 }
 
 // askShards gathers the figures of shards that are on several nodes, or busy.
-func (w *report) askShards(t *saga.Tx, lost map[int]bool) {
-	ask := t.Find(admin.StatsName)
+func (w *infoReport) queryShards(t *saga.Tx, unavailable map[int]bool) {
+	cmd := t.Find(admin.StatsName)
 	var steps []saga.Step
 	for i := range t.Shards() {
-		if !lost[i] && t.IncludesShard(i) {
-			steps = append(steps, saga.Step{Cmd: ask, Args: t.Args[:1], Shard: i})
+		if !unavailable[i] && t.IncludesShard(i) {
+			steps = append(steps, saga.Step{Cmd: cmd, Args: t.Args[:1], Shard: i})
 		}
 	}
 	t.Do(steps)
 	d := w.srv.Env.Topology.Load()
 	for i := range steps {
-		w.all.AddReply(steps[i].Reply)
+		w.clusterStats.AddReply(steps[i].Reply)
 		if d.IsLocal(steps[i].Shard) {
-			w.own.AddReply(steps[i].Reply)
+			w.nodeStats.AddReply(steps[i].Reply)
 		}
 	}
 }
 
-func (w *report) sections(wanted func(*section) bool) {
+func (w *infoReport) writeSections(wanted func(*section) bool) {
 	for i := range sections {
 		if !wanted(&sections[i]) {
 			continue
@@ -281,13 +281,13 @@ func (w *report) sections(wanted func(*section) bool) {
 func wantedSections(args [][]byte) func(*section) bool {
 	all, byDefault, named := false, len(args) == 0, map[string]bool{}
 	for _, arg := range args {
-		switch word := strings.ToLower(string(arg)); word {
+		switch name := strings.ToLower(string(arg)); name {
 		case "all", "everything":
 			all = true
 		case "default":
 			byDefault = true
 		default:
-			named[word] = true
+			named[name] = true
 		}
 	}
 	return func(s *section) bool { return all || byDefault && s.inDefault || named[s.name] }

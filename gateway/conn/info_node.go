@@ -23,7 +23,7 @@ const troupeVersion = "0.1.0"
 // ticksPerSecond is how often shards look for work by themselves.
 const ticksPerSecond = 10
 
-func serverSection(w *report) {
+func serverSection(w *infoReport) {
 	now := time.Now()
 	up := int64(now.Sub(w.srv.Started) / time.Second)
 	w.fields(
@@ -46,20 +46,20 @@ const lruClockMask = 1<<24 - 1
 // recoveredPanics counts the defects that were met: in shards, by commands outside of
 // them, and by control messages.
 func recoveredPanics(srv *session.Server) uint64 {
-	n := srv.Stats.Recovered.Load() + turnedAway(srv).ControlPanic
+	n := srv.Stats.Recovered.Load() + rejectedTraffic(srv).ControlPanic
 	for _, h := range srv.Env.Shards {
 		n += h.Mailbox.Panics()
 	}
 	return n
 }
 
-func clientsSection(w *report) {
+func clientsSection(w *infoReport) {
 	subscribed := 0
 	if w.srv.Hub != nil {
 		subscribed, _, _, _ = w.srv.Hub.Counts()
 	}
 	unread, unsent := w.srv.Samples.Buffers()
-	tracking, _ := w.srv.Copies.Counts()
+	tracking, _ := w.srv.Tracker.Counts()
 	w.fields(
 		"connected_clients", w.srv.ClientCount(), "cluster_connections", 0,
 		"maxclients", w.srv.Limits.Load().MaxClients,
@@ -69,26 +69,26 @@ func clientsSection(w *report) {
 	)
 }
 
-func memorySection(w *report) {
+func memorySection(w *infoReport) {
 	m := w.memory()
 	used, rss, peak := m.used, m.resident, m.peak
 	limit := w.srv.Limits.Load().MaxMemory
 	system, scripts := process.SystemBytes(), w.srv.Env.Scripts
 	cache, functions := scripts.Stats(), scripts.Functions().Bytes()
 	w.fields(
-		"used_memory", used, "used_memory_human", human(used),
-		"used_memory_rss", rss, "used_memory_rss_human", human(rss),
-		"used_memory_peak", peak, "used_memory_peak_human", human(peak),
+		"used_memory", used, "used_memory_human", humanBytes(used),
+		"used_memory_rss", rss, "used_memory_rss_human", humanBytes(rss),
+		"used_memory_peak", peak, "used_memory_peak_human", humanBytes(peak),
 		"used_memory_peak_perc", percent(used, peak),
-		"used_memory_overhead", used-w.own.Used, "used_memory_dataset", w.own.Used,
-		"used_memory_dataset_perc", percent(w.own.Used, used),
+		"used_memory_overhead", used-w.nodeStats.Used, "used_memory_dataset", w.nodeStats.Used,
+		"used_memory_dataset_perc", percent(w.nodeStats.Used, used),
 		"allocator_allocated", used, "allocator_active", m.active(w), "allocator_resident", rss,
-		"total_system_memory", system, "total_system_memory_human", human(system),
+		"total_system_memory", system, "total_system_memory_human", humanBytes(system),
 		"used_memory_scripts_eval", cache.Bytes, "used_memory_functions", functions,
-		"used_memory_scripts", cache.Bytes+functions, "used_memory_scripts_human", human(int64(cache.Bytes+functions)),
+		"used_memory_scripts", cache.Bytes+functions, "used_memory_scripts_human", humanBytes(int64(cache.Bytes+functions)),
 		"number_of_cached_scripts", cache.Scripts, "number_of_functions", scripts.Functions().Len(),
 		"number_of_libraries", len(scripts.Functions().Libraries),
-		"maxmemory", limit, "maxmemory_human", human(limit),
+		"maxmemory", limit, "maxmemory_human", humanBytes(limit),
 		"maxmemory_policy", w.srv.Config.Value("maxmemory-policy"),
 		"mem_not_counted_for_evict", m.overhead.Total(), "mem_replication_backlog", m.overhead.Backlog,
 		"mem_total_replication_buffers", m.overhead.Backlog+m.overhead.Downstream,
@@ -96,10 +96,10 @@ func memorySection(w *report) {
 		"mem_fragmentation_ratio", ratio(rss, used), "mem_fragmentation_bytes", rss-used,
 		"mem_allocator", "go", "active_defrag_running", 0, "lazyfree_pending_objects", w.portStats.Garbage,
 		"lazyfreed_objects", w.keyCounters()[keyspace.CountCollected],
-		"troupe_arena_used", w.own.Used, "troupe_arena_resident", w.own.Resident, "troupe_go_heap", session.HeapBytes(),
+		"troupe_arena_used", w.nodeStats.Used, "troupe_arena_resident", w.nodeStats.Resident, "troupe_go_heap", session.HeapBytes(),
 		"troupe_mapped", data.MappedBytes(), "troupe_copies_used", m.replicas, "troupe_transit_used", m.overhead.Transit,
 		"troupe_container_limit", w.srv.Memory.ContainerLimit,
-		"troupe_gc_pause_max_us", process.Look().pause.Microseconds(),
+		"troupe_gc_pause_max_us", process.Sample().gcPause.Microseconds(),
 	)
 	if log, ok := w.srv.Cluster.(session.CatalogLog); ok {
 		index, bytes := log.CatalogLog()
@@ -114,7 +114,7 @@ func percent(part, whole int64) string {
 func ratio(a, b int64) string { return fmt.Sprintf("%.2f", float64(a)/float64(max(b, 1))) }
 
 // human writes a number of bytes as Redis does: 1.50M.
-func human(n int64) string {
+func humanBytes(n int64) string {
 	if n < 1<<10 {
 		return strconv.FormatInt(n, 10) + "B"
 	}
@@ -126,12 +126,12 @@ func human(n int64) string {
 	return fmt.Sprintf("%.2f%c", f, units[unit])
 }
 
-func cpuSection(w *report) {
+func cpuSection(w *infoReport) {
 	system, user := figures.CPUTimes()
 	w.fields(
-		"used_cpu_sys", seconds(system), "used_cpu_user", seconds(user),
-		"used_cpu_sys_children", seconds(0), "used_cpu_user_children", seconds(0),
+		"used_cpu_sys", formatSeconds(system), "used_cpu_user", formatSeconds(user),
+		"used_cpu_sys_children", formatSeconds(0), "used_cpu_user_children", formatSeconds(0),
 	)
 }
 
-func seconds(d time.Duration) string { return fmt.Sprintf("%.6f", d.Seconds()) }
+func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.6f", d.Seconds()) }

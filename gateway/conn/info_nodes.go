@@ -12,52 +12,52 @@ import (
 // figuresWord asks a node for the figures of its shards, in place of INFO's words.
 const shardStatsArg = "~figures"
 
-func asksShards(wanted func(*section) bool) bool {
-	return slices.ContainsFunc(sections, func(c section) bool { return c.ofShards && wanted(&c) })
+func needsShardStats(wanted func(*section) bool) bool {
+	return slices.ContainsFunc(sections, func(c section) bool { return c.needsShards && wanted(&c) })
 }
 
 // infoOfNodes is INFO without totals. Where shards are on several nodes each is asked once for the sum of its shards. So
 // INFO shows all that was done before it, though not all nodes at one moment. If a node cannot tell, a saga asks the shards.
-func infoOfNodes(s *session.Session, r *session.LocalCall) {
+func infoFromPeers(s *session.Session, r *session.LocalCall) {
 	srv := s.Server
-	others := srv.Others()
-	if len(others) == 0 || s.Port.Cluster || srv.Fenced() || !asksShards(wantedSections(r.Args[1:])) || len(lostShards(srv)) > 0 {
-		infoWith(s, r, nil)
+	peers := srv.Peers()
+	if len(peers) == 0 || s.Port.ClusterMode || srv.Fenced() || !needsShardStats(wantedSections(r.Args[1:])) || len(unavailableShards(srv)) > 0 {
+		infoWithTotals(s, r, nil)
 		return
 	}
-	r.AskNodes(s, others, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, a session.Answers) {
-		own, epoch, ok := localShardStats(srv)
-		w := report{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, usualReport), all: own.Clone(), own: own}
+	r.QueryNodes(s, peers, [][]byte{[]byte(shardStatsArg)}, func(r *session.LocalCall, a session.PeerReplies) {
+		local, epoch, ok := localShardStats(srv)
+		w := infoReport{srv: srv, port: s.Port, log: s.Conn.Log(), out: make([]byte, 0, typicalInfoBytes), clusterStats: local.Clone(), nodeStats: local}
 		for i := range a {
 			ok = ok && a[i].Reply != nil && w.addNode(a[i].Reply, epoch)
 		}
 		if !ok {
-			infoWith(s, r, nil)
+			infoWithTotals(s, r, nil)
 			return
 		}
 		s.FlushStats()
-		w.portStats = w.all
-		w.sections(wantedSections(r.Args[1:]))
+		w.portStats = w.clusterStats
+		w.writeSections(wantedSections(r.Args[1:]))
 		r.Out.Verbatim("txt", w.out)
 	})
 }
 
 // addNode adds the figures that a node has answered with; false: it has none, or another directory.
-func (w *report) addNode(response []byte, epoch uint64) bool {
+func (w *infoReport) addNode(response []byte, epoch uint64) bool {
 	v, rest := reply.Parse(response)
 	if v.Len != 2 {
 		return false
 	}
-	at, figures := reply.Parse(rest)
-	if uint64(at.Int) != epoch {
+	peerEpoch, encoded := reply.Parse(rest)
+	if uint64(peerEpoch.Int) != epoch {
 		return false
 	}
-	w.all.AddReply(figures)
+	w.clusterStats.AddReply(encoded)
 	return true
 }
 
 // shardTries is how often a node tries to own a shard that is busy, to read its figures.
-const shardTries = 16
+const shardLockAttempts = 16
 
 // figuresHere returns the sum of this node's shards, and the epoch of the directory that says which they are. ok is false if
 // one of them is busy, or the node may not serve.
@@ -69,7 +69,7 @@ func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool)
 			continue
 		}
 		locked := false
-		for try := 0; !locked && try < shardTries; try++ {
+		for try := 0; !locked && try < shardLockAttempts; try++ {
 			if locked = h.Mailbox.TryLockSpin(); !locked {
 				runtime.Gosched()
 			}

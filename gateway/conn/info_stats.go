@@ -17,8 +17,8 @@ import (
 var noReplID = strings.Repeat("0", 40)
 
 // persistenceSection shows changes since the last save of any node, and this node's saves and log.
-func persistenceSection(w *report) {
-	st := w.srv.Saves.Status()
+func persistenceSection(w *infoReport) {
+	st := w.srv.Saver.Status()
 	changes := w.portStats.Changes + w.srv.Env.Scripts.Functions().Version
 	if changes >= st.Changes { // else shards count anew, as their nodes have come back
 		changes -= st.Changes
@@ -28,45 +28,45 @@ func persistenceSection(w *report) {
 		keys += db.Keys
 	}
 	w.fields(
-		"loading", flag(w.srv.Loading() != ""), "async_loading", 0,
-		"current_save_keys_processed", flag(!st.Began.IsZero())*st.Done, "current_save_keys_total", flag(!st.Began.IsZero())*keys,
-		"rdb_changes_since_last_save", changes, "rdb_bgsave_in_progress", flag(!st.Began.IsZero()),
+		"loading", boolToInt(w.srv.Loading() != ""), "async_loading", 0,
+		"current_save_keys_processed", boolToInt(!st.Began.IsZero())*st.Done, "current_save_keys_total", boolToInt(!st.Began.IsZero())*keys,
+		"rdb_changes_since_last_save", changes, "rdb_bgsave_in_progress", boolToInt(!st.Began.IsZero()),
 		"rdb_last_save_time", lastSaved(w.srv).Unix(), "rdb_last_bgsave_status", okOrErr(!st.Failed),
-		"rdb_last_bgsave_time_sec", wholeSeconds(st.Took, st.Count > 0),
-		"rdb_current_bgsave_time_sec", wholeSeconds(time.Since(st.Began), !st.Began.IsZero()),
+		"rdb_last_bgsave_time_sec", secondsOrNone(st.Took, st.Count > 0),
+		"rdb_current_bgsave_time_sec", secondsOrNone(time.Since(st.Began), !st.Began.IsZero()),
 		"rdb_saves", st.Count, "rdb_last_cow_size", 0,
 		"rdb_last_load_keys_expired", st.Expired, "rdb_last_load_keys_loaded", st.Loaded,
 	)
 	log := st.Log
 	w.fields(
-		"aof_enabled", flag(log.On), "aof_rewrite_in_progress", flag(log.Running), "aof_rewrite_scheduled", 0,
-		"aof_last_rewrite_time_sec", wholeSeconds(log.Duration, log.Duration > 0),
-		"aof_current_rewrite_time_sec", wholeSeconds(time.Since(log.Started), log.Running),
+		"aof_enabled", boolToInt(log.On), "aof_rewrite_in_progress", boolToInt(log.Running), "aof_rewrite_scheduled", 0,
+		"aof_last_rewrite_time_sec", secondsOrNone(log.Duration, log.Duration > 0),
+		"aof_current_rewrite_time_sec", secondsOrNone(time.Since(log.Started), log.Running),
 		"aof_last_bgrewrite_status", okOrErr(log.Err == nil), "aof_last_write_status", okOrErr(!log.Full),
 	)
 	if log.On {
 		w.fields("aof_current_size", log.Bytes, "aof_base_size", log.Stats.Bytes)
 	}
-	if r := st.Reading; w.srv.Loading() != "" && r.Read > 0 {
-		left := time.Duration(float64(time.Since(r.Began)) * float64(r.Of-r.Read) / float64(r.Read))
+	if r := st.Loading; w.srv.Loading() != "" && r.Read > 0 {
+		left := time.Duration(float64(time.Since(r.Began)) * float64(r.Total-r.Read) / float64(r.Read))
 		w.fields(
-			"loading_start_time", r.Began.Unix(), "loading_total_bytes", r.Of, "loading_loaded_bytes", r.Read,
-			"loading_loaded_perc", fmt.Sprintf("%.2f", 100*float64(r.Read)/float64(max(r.Of, 1))), "loading_eta_seconds", int64(left/time.Second),
+			"loading_start_time", r.Began.Unix(), "loading_total_bytes", r.Total, "loading_loaded_bytes", r.Read,
+			"loading_loaded_perc", fmt.Sprintf("%.2f", 100*float64(r.Read)/float64(max(r.Total, 1))), "loading_eta_seconds", int64(left/time.Second),
 		)
 	}
 }
 
 // flag is a truth as INFO shows it.
-func flag(is bool) int64 {
-	if is {
+func boolToInt(b bool) int64 {
+	if b {
 		return 1
 	}
 	return 0
 }
 
 // wholeSeconds is a time as INFO shows it, or -1 if there is none.
-func wholeSeconds(d time.Duration, some bool) int64 {
-	if !some {
+func secondsOrNone(d time.Duration, valid bool) int64 {
+	if !valid {
 		return -1
 	}
 	return int64(d / time.Second)
@@ -79,22 +79,22 @@ func okOrErr(ok bool) string {
 	return "err"
 }
 
-func statsSection(w *report) {
-	_, servers := w.srv.Downstreams.Status()
-	st, rates, synced := &w.srv.Stats, w.srv.Samples.Rates(), replicationStats(w.srv)
+func statsSection(w *infoReport) {
+	_, downstream := w.srv.Downstreams.Status()
+	st, rates, replication := &w.srv.Stats, w.srv.Samples.Rates(), replicationStats(w.srv)
 	channels, patterns, shardChannels := 0, 0, 0
 	if w.srv.Hub != nil {
 		_, channels, patterns, shardChannels = w.srv.Hub.Counts()
 	}
-	_, prefixes := w.srv.Copies.Counts()
+	_, prefixes := w.srv.Tracker.Counts()
 	keys := w.keyCounters()
 	w.fields(
 		"total_connections_received", st.Connections.Load(), "total_commands_processed", st.Commands.Load(),
 		"instantaneous_ops_per_sec", int64(rates.Commands),
 		"total_net_input_bytes", st.NetIn.Load(), "total_net_output_bytes", st.NetOut.Load(),
-		"instantaneous_input_kbps", kilo(rates.In), "instantaneous_output_kbps", kilo(rates.Out),
-		"rejected_connections", st.Rejected.Load(), "sync_full", synced.FullSyncs+servers.Full,
-		"sync_partial_ok", synced.Resumed+synced.Adopted+servers.Resumed, "sync_partial_err", synced.Lapsed+servers.Lapsed,
+		"instantaneous_input_kbps", kilobytes(rates.In), "instantaneous_output_kbps", kilobytes(rates.Out),
+		"rejected_connections", st.Rejected.Load(), "sync_full", replication.FullSyncs+downstream.Full,
+		"sync_partial_ok", replication.Resumed+replication.Adopted+downstream.Resumed, "sync_partial_err", replication.ResumeFailures+downstream.ResumeFailures,
 		"expired_keys", keys[keyspace.CountExpired], "evicted_keys", keys[keyspace.CountEvicted],
 		"evicted_clients", st.EvictedClients.Load(), "evicted_scripts", w.srv.Env.Scripts.Stats().Evicted,
 		"keyspace_hits", keys[keyspace.CountHits], "keyspace_misses", keys[keyspace.CountMisses],
@@ -110,31 +110,31 @@ func statsSection(w *report) {
 	)
 }
 
-func kilo(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
+func kilobytes(bytes float64) string { return fmt.Sprintf("%.2f", bytes/(1<<10)) }
 
-func replicationSection(w *report) {
+func replicationSection(w *infoReport) {
 	d := w.srv.Env.Topology.Load()
 	inSync := d.InSyncReplicas(d.Self)
-	last, committed := offsets(w.log)
-	servers, _ := w.srv.Downstreams.Status()
-	id, last := shownStream(servers, last)
+	last, committed := logOffsets(w.log)
+	downstream, _ := w.srv.Downstreams.Status()
+	id, last := reportedStream(downstream, last)
 	roleFields(w)
-	w.field("connected_slaves", len(servers)+len(inSync))
+	w.field("connected_slaves", len(downstream)+len(inSync))
 	if w.srv.Limits.Load().MinReplicas > 0 {
 		w.fields("min_slaves_good_slaves", d.FaultTolerance())
 	}
-	for i, c := range servers {
+	for i, c := range downstream {
 		w.field("slave"+strconv.Itoa(i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d", c.Host, c.Port, c.State, c.Acked, int(c.Lag.Seconds())))
 	}
 	for i, m := range inSync {
-		w.field("slave"+strconv.Itoa(len(servers)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
+		w.field("slave"+strconv.Itoa(len(downstream)+i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", m.Host, m.ClientPort, committed))
 	}
 	if c, ok := w.srv.Cluster.(session.ReplicaSource); ok {
 		st, hasRecoveryPoint := c.ReplicationStats(), 0
 		if st.HasRecoveryPoint {
 			hasRecoveryPoint = 1
 		}
-		w.fields("troupe_marked", hasRecoveryPoint, "troupe_reads_of_copies", st.Read)
+		w.fields("troupe_marked", hasRecoveryPoint, "troupe_reads_of_copies", st.ReplicaReads)
 	}
 	w.fields(
 		"master_failover_state", "no-failover", "troupe_copies", d.ReplicationFactor, "troupe_copies_in_sync", d.FaultTolerance()+1,
@@ -145,16 +145,16 @@ func replicationSection(w *report) {
 
 // commandstatsSection shows times that are estimates: of each command, the first
 // call of a loop's turn is timed.
-func commandstatsSection(w *report) {
-	for _, c := range w.srv.Calls.List(w.srv.Table) {
+func commandstatsSection(w *infoReport) {
+	for _, c := range w.srv.Metrics.List(w.srv.Table) {
 		micros := c.Nanos / 1000
 		w.field("cmdstat_"+c.Info.FullName, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
 			c.Calls, micros, float64(micros)/float64(max(c.Calls, 1)), c.Rejected, c.Failed))
 	}
 }
 
-func errorstatsSection(w *report) {
-	errors := w.srv.Calls.Errors()
+func errorstatsSection(w *infoReport) {
+	errors := w.srv.Metrics.Errors()
 	for _, code := range slices.Sorted(maps.Keys(errors)) {
 		w.field("errorstat_"+safeName(code), fmt.Sprintf("count=%d", errors[code]))
 	}
@@ -177,19 +177,19 @@ func safeName(name string) string {
 // What the node's own ports have turned away came from strangers, or from nodes that
 // have lost their minds: all is zero in a healthy cluster, but for messages dropped
 // while nodes come and go.
-func clusterSection(w *report) {
-	away, clusterEnabled := turnedAway(w.srv), 0
-	if w.port.Cluster {
+func clusterSection(w *infoReport) {
+	rejected, clusterEnabled := rejectedTraffic(w.srv), 0
+	if w.port.ClusterMode {
 		clusterEnabled = 1
 	}
 	w.fields(
-		"cluster_enabled", clusterEnabled, "troupe_slots_port", w.srv.Ports.Slots.Number,
+		"cluster_enabled", clusterEnabled, "troupe_slots_port", w.srv.Ports.ClusterMode.Number,
 		"troupe_stream_port_refused", w.srv.PeerNet.Refused(),
-		"troupe_gossip_port_refused", away.GossipNodes, "troupe_gossip_port_bad_input", away.GossipInput,
-		"troupe_actor_port_refused", away.Control, "troupe_actor_messages_dropped", away.ControlLost,
+		"troupe_gossip_port_refused", rejected.GossipNodes, "troupe_gossip_port_bad_input", rejected.GossipInput,
+		"troupe_actor_port_refused", rejected.Control, "troupe_actor_messages_dropped", rejected.ControlLost,
 	)
-	if w.lost > 0 {
-		w.field("troupe_shards_down", w.lost)
+	if w.shardsDown > 0 {
+		w.field("troupe_shards_down", w.shardsDown)
 	}
 }
 
@@ -203,14 +203,14 @@ func replicationStats(srv *session.Server) (s session.ReplicationStats) {
 
 // turnedAway is what the ports for gossip and control messages have not let in, if the
 // node has such.
-func turnedAway(srv *session.Server) (t cluster.RejectionStats) {
-	if c, ok := srv.Cluster.(session.Refusals); ok {
-		t = c.TurnedAway()
+func rejectedTraffic(srv *session.Server) (t cluster.RejectionStats) {
+	if c, ok := srv.Cluster.(session.RejectionCounter); ok {
+		t = c.RejectionStats()
 	}
 	return t
 }
 
-func keyspaceSection(w *report) {
+func keyspaceSection(w *infoReport) {
 	for i, db := range w.portStats.DBs {
 		if db.Keys > 0 {
 			w.field(fmt.Sprintf("db%d", i), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Volatile, db.TTL))

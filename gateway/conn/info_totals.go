@@ -34,7 +34,7 @@ var totalFields = [...]struct {
 	{"connected_clients", func(srv *session.Server) int64 { return int64(srv.ClientCount()) }},
 	{"blocked_clients", func(srv *session.Server) int64 { return srv.Stats.Blocked.Load() }},
 	{"used_memory", (*session.Server).UsedMemory},
-	{"used_memory_rss", func(*session.Server) int64 { return process.Look().resident }},
+	{"used_memory_rss", func(*session.Server) int64 { return process.Sample().resident }},
 	{"total_connections_received", func(srv *session.Server) int64 { return int64(srv.Stats.Connections.Load()) }},
 	{"total_commands_processed", func(srv *session.Server) int64 { return int64(srv.Stats.Commands.Load()) }},
 	{"instantaneous_ops_per_sec", func(srv *session.Server) int64 { return int64(srv.Samples.Rates().Commands) }},
@@ -44,7 +44,7 @@ var totalFields = [...]struct {
 }
 
 // infoHere replies with the figures of this node.
-func infoHere(srv *session.Server, args [][]byte, w *reply.Writer) {
+func infoForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 1 && string(args[0]) == shardStatsArg {
 		writeShardStats(srv, w)
 		return
@@ -56,7 +56,7 @@ func infoHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // addTotals adds what other nodes have answered.
-func addTotals(a session.Answers) (t totals) {
+func sumTotals(a session.PeerReplies) (t totals) {
 	for i := range a {
 		if a[i].Reply == nil {
 			t[1]++
@@ -79,16 +79,16 @@ func (t totals) encode() (out []byte) {
 	return out
 }
 
-func readTotals(arg []byte) (t totals) {
+func decodeTotals(arg []byte) (t totals) {
 	for i, field := range strings.Fields(string(arg)) {
-		t[i] = numberOf([]byte(field))
+		t[i] = parseValidatedInt([]byte(field))
 	}
 	return t
 }
 
 // totalsSection adds this node to what the others have answered. Keys are counted
 // where they are.
-func totalsSection(w *report) {
+func totalsSection(w *infoReport) {
 	d, down := w.srv.Env.Topology.Load(), 0
 	for i := range d.Members {
 		if d.Members[i].State == directory.Down {
@@ -101,9 +101,9 @@ func totalsSection(w *report) {
 		w.field("cluster_"+f.name, w.totals[2+i]+f.of(w.srv))
 	}
 	keys, volatile := int64(0), int64(0)
-	for _, db := range w.all.DBs {
+	for _, db := range w.clusterStats.DBs {
 		keys, volatile = keys+db.Keys, volatile+db.Volatile
 	}
 	w.fields("cluster_keys", keys, "cluster_expires", volatile,
-		"cluster_shards", len(w.srv.Env.Shards), "cluster_shards_down", w.lost)
+		"cluster_shards", len(w.srv.Env.Shards), "cluster_shards_down", w.shardsDown)
 }

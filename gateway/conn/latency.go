@@ -28,16 +28,16 @@ var latencyHelpLines = []string{
 	"Events are \"command\", \"eviction-cycle\" and \"eviction-del\".",
 }
 
-func latencyHelp(_ *session.Session, r *session.LocalCall) { help(r, latencyHelpLines) }
+func latencyHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, latencyHelpLines) }
 
 // latencyHere answers all questions but RESET: of each event the worst latency, and then pairs of second and milliseconds,
 // with nextEvent between two events.
-func latencyHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+func latencyForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	var n []int64
 	for e := range session.EventNames {
-		h := srv.Calls.Latency.History(session.Event(e))
+		h := srv.Metrics.Latency.History(session.LatencyEvent(e))
 		if e > 0 {
-			n = append(n, nextEvent)
+			n = append(n, eventSeparator)
 		}
 		n = append(n, h.Worst)
 		for _, s := range h.Spikes {
@@ -50,21 +50,21 @@ func latencyHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	}
 }
 
-const nextEvent = -1
+const eventSeparator = -1
 
 // histories are the latencies of events, by session.Event.
-type histories [len(session.EventNames)]session.History
+type histories [len(session.EventNames)]session.LatencyHistory
 
 // withSpikes gives then the latencies of all nodes as if they were one.
-func withSpikes(s *session.Session, r *session.LocalCall, then func(r *session.LocalCall, all *histories)) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its latencies are not known"))
+func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r *session.LocalCall, all *histories)) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its latencies are not known"))
 			return
 		}
 		var all histories
 		for e := range all {
-			all[e] = s.Server.Calls.Latency.History(session.Event(e))
+			all[e] = s.Server.Metrics.Latency.History(session.LatencyEvent(e))
 		}
 		for i := range a {
 			var n []int64
@@ -87,7 +87,7 @@ func withSpikes(s *session.Session, r *session.LocalCall, then func(r *session.L
 func (all *histories) add(n []int64) {
 	for e := 0; e < len(all) && len(n) > 0; e++ {
 		all[e].Worst = max(all[e].Worst, n[0])
-		for n = n[1:]; len(n) > 1 && n[0] != nextEvent; n = n[2:] {
+		for n = n[1:]; len(n) > 1 && n[0] != eventSeparator; n = n[2:] {
 			all[e].Spikes = append(all[e].Spikes, session.Spike{Second: n[0], Millis: n[1]})
 		}
 		n = n[min(1, len(n)):]
@@ -95,7 +95,7 @@ func (all *histories) add(n []int64) {
 }
 
 // of returns the latencies of the event with this name, none if there is no such event.
-func (all *histories) of(name []byte) (h session.History) {
+func (all *histories) byName(name []byte) (h session.LatencyHistory) {
 	if e := slices.Index(session.EventNames[:], string(name)); e >= 0 {
 		h = all[e]
 	}
@@ -103,12 +103,12 @@ func (all *histories) of(name []byte) (h session.History) {
 }
 
 func latencyLatest(s *session.Session, r *session.LocalCall) {
-	withSpikes(s, r, func(r *session.LocalCall, all *histories) {
-		some := 0
+	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+		count := 0
 		for e := range all {
-			some += min(1, len(all[e].Spikes))
+			count += min(1, len(all[e].Spikes))
 		}
-		r.Out.Array(some)
+		r.Out.Array(count)
 		for e, h := range all {
 			if len(h.Spikes) == 0 {
 				continue
@@ -124,8 +124,8 @@ func latencyLatest(s *session.Session, r *session.LocalCall) {
 }
 
 func latencyHistory(s *session.Session, r *session.LocalCall) {
-	withSpikes(s, r, func(r *session.LocalCall, all *histories) {
-		spikes := all.of(r.Args[2]).Spikes
+	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+		spikes := all.byName(r.Args[2]).Spikes
 		r.Out.Array(len(spikes))
 		for _, s := range spikes {
 			r.Out.Array(2)
@@ -139,8 +139,8 @@ func latencyHistory(s *session.Session, r *session.LocalCall) {
 const graphWidth, graphHeight = 80, 4
 
 func latencyGraph(s *session.Session, r *session.LocalCall) {
-	withSpikes(s, r, func(r *session.LocalCall, all *histories) {
-		h := all.of(r.Args[2])
+	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
+		h := all.byName(r.Args[2])
 		if len(h.Spikes) == 0 {
 			r.Out.Error(reply.Error("ERR No samples available for event '" + oneLine(r.Args[2]) + "'"))
 			return
@@ -151,7 +151,7 @@ func latencyGraph(s *session.Session, r *session.LocalCall) {
 }
 
 // drawSpikes draws a column for each spike, the lowest as one # and the highest as graphHeight of them.
-func drawSpikes(event string, h *session.History, now int64) []byte {
+func drawSpikes(event string, h *session.LatencyHistory, now int64) []byte {
 	spikes := h.Spikes
 	low, high := spikes[0].Millis, spikes[0].Millis
 	for _, s := range spikes {
@@ -173,7 +173,7 @@ func latencyDoctor(s *session.Session, r *session.LocalCall) {
 		r.Out.Verbatim("txt", []byte("Latencies are not monitored. CONFIG SET latency-monitor-threshold <milliseconds> begins it.\n"))
 		return
 	}
-	withSpikes(s, r, func(r *session.LocalCall, all *histories) {
+	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
 		var text []byte
 		for e, h := range all {
 			if len(h.Spikes) == 0 {
@@ -202,25 +202,25 @@ var latencyAdvice = [...]string{
 
 // latencyReset replies how many events had latencies.
 func latencyReset(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		n := resetLatency(s.Server, r.Args)
 		a.Each(func(_ directory.MemberNumber, v reply.Value) { n = max(n, v.Int) })
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its latencies are still there"))
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its latencies are still there"))
 			return
 		}
 		r.Out.Int(n)
 	})
 }
 
-func latencyResetHere(srv *session.Server, args [][]byte, w *reply.Writer) {
+func latencyResetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Int(resetLatency(srv, args))
 }
 
 func resetLatency(srv *session.Server, args [][]byte) (n int64) {
 	for e, name := range session.EventNames {
 		named := slices.ContainsFunc(args[2:], func(w []byte) bool { return string(w) == name })
-		if (len(args) == 2 || named) && srv.Calls.Latency.Reset(session.Event(e)) {
+		if (len(args) == 2 || named) && srv.Metrics.Latency.Reset(session.LatencyEvent(e)) {
 			n++
 		}
 	}

@@ -14,15 +14,15 @@ import (
 
 // latencyHistogram adds up the histograms of all nodes.
 func latencyHistogram(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its latencies are not known"))
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its latencies are not known"))
 			return
 		}
 		all := map[string]*session.Histogram{}
-		for _, c := range s.Server.Calls.List(s.Server.Table) {
-			if c.Took.Count() > 0 {
-				all[c.Info.FullName] = &c.Took
+		for _, c := range s.Server.Metrics.List(s.Server.Table) {
+			if c.Latency.Count() > 0 {
+				all[c.Info.FullName] = &c.Latency
 			}
 		}
 		for i := range a {
@@ -45,13 +45,13 @@ func latencyHistogram(s *session.Session, r *session.LocalCall) {
 }
 
 // latencyHistogramHere answers with the name of each command, and behind it pairs of bucket and count.
-func latencyHistogramHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+func latencyHistogramForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	var body reply.Writer
 	n := 0
-	for _, c := range srv.Calls.List(srv.Table) {
+	for _, c := range srv.Metrics.List(srv.Table) {
 		body.BulkString(c.Info.FullName)
 		n++
-		for i, calls := range c.Took {
+		for i, calls := range c.Latency {
 			if calls > 0 {
 				body.Int(int64(i))
 				body.Int(int64(calls))
@@ -110,16 +110,16 @@ func namedCommands(table *command.Table, names [][]byte) (list []*command.Info) 
 // writeHistogram writes how many calls there were, and how many took at most a microsecond, two, four … As in Redis a longer
 // time than a second counts as that, and each bound is a little larger than a power of two.
 func writeHistogram(w *reply.Writer, h *session.Histogram) {
-	const longest = 1 << 30 // ns
+	const maxNanos = 1 << 30 // ns
 	var bounds, counts []int64
 	sum, counted := int64(0), int64(0)
 	for i, n := range h {
 		sum += int64(n)
-		upper := session.Upper(i)
-		if last := i == len(h)-1; sum == counted || !last && (upper >= longest || bits.OnesCount64(uint64(upper)) != 1) {
+		upper := session.BucketUpperBound(i)
+		if last := i == len(h)-1; sum == counted || !last && (upper >= maxNanos || bits.OnesCount64(uint64(upper)) != 1) {
 			continue
 		}
-		bound := min(upper+upper>>7, longest) - 1
+		bound := min(upper+upper>>7, maxNanos) - 1
 		bounds, counts, counted = append(bounds, bound.Microseconds()), append(counts, sum), sum
 	}
 	w.Map(2)
@@ -134,19 +134,19 @@ func writeHistogram(w *reply.Writer, h *session.Histogram) {
 }
 
 // latencystatsSection has the percentiles that latency-tracking-info-percentiles names.
-func latencystatsSection(w *report) {
-	if !w.srv.Limits.Load().Slow.Tracks {
+func latencystatsSection(w *infoReport) {
+	if !w.srv.Limits.Load().Slow.Tracking {
 		return
 	}
 	names := strings.Fields(w.srv.Config.Value("latency-tracking-info-percentiles"))
-	for _, c := range w.srv.Calls.List(w.srv.Table) {
-		if c.Took.Count() == 0 {
+	for _, c := range w.srv.Metrics.List(w.srv.Table) {
+		if c.Latency.Count() == 0 {
 			continue
 		}
 		values := make([]string, len(names))
 		for i, name := range names {
 			p, _ := strconv.ParseFloat(name, 64) // CONFIG SET has checked it
-			values[i] = fmt.Sprintf("p%s=%.3f", name, float64(c.Took.Quantile(p/100))/float64(time.Microsecond))
+			values[i] = fmt.Sprintf("p%s=%.3f", name, float64(c.Latency.Quantile(p/100))/float64(time.Microsecond))
 		}
 		w.field("latency_percentiles_usec_"+c.Info.FullName, strings.Join(values, ","))
 	}

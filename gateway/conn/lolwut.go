@@ -29,8 +29,8 @@ const pictureWidth, pictureHeight = 66, 16
 
 // lolwut draws Rule 30, a cellular automaton: each cell becomes what it and its neighbours make of it.
 func lolwut(_ *session.Session, r *session.LocalCall) {
-	if len(r.Args) > 2 && is(r, 1, "version") {
-		if _, ok := integer(r, 2, reply.ErrNotInteger); !ok {
+	if len(r.Args) > 2 && argIs(r, 1, "version") {
+		if _, ok := intArg(r, 2, reply.ErrNotInteger); !ok {
 			return
 		}
 	}

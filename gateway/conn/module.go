@@ -111,6 +111,6 @@ var moduleHelpLines = []string{
 	"    The modules that are loaded. There are none: no node can load one.",
 }
 
-func moduleHelp(_ *session.Session, r *session.LocalCall) { help(r, moduleHelpLines) }
+func moduleHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, moduleHelpLines) }
 
 func moduleList(_ *session.Session, r *session.LocalCall) { r.Out.Array(0) }

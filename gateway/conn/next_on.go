@@ -11,7 +11,7 @@ import (
 
 // What a build with the tag "next" has more, see shard/next_on.go.
 var (
-	laterCommands = []session.Command{{Spec: &nextNodesRow, Run: nextNodes, Here: nextNodesHere}}
+	laterCommands = []session.Command{{Spec: &nextNodesRow, Run: nextNodes, ForPeer: nextNodesHere}}
 	laterPrograms = []saga.Command{{Spec: &nextMsetRow, Run: nextMset}, {Spec: &nextCountRow, Run: nextCount}}
 )
 
@@ -52,7 +52,7 @@ func nextCount(t *saga.Tx) {
 
 // nextNodes has each node count itself.
 func nextNodes(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) { r.Out.Int(1 + a.Sum()) })
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) { r.Out.Int(1 + a.Sum()) })
 }
 
 func nextNodesHere(_ *session.Server, _ [][]byte, w *reply.Writer) { w.Int(1) }

@@ -14,16 +14,16 @@ import (
 // expectMode checks what a node says of itself at a port.
 func expectMode(t *testing.T, at *net.TCPAddr, cluster bool) {
 	t.Helper()
-	enabled, mode, yes := "0", "standalone", "no"
+	enabled, mode, confirmed := "0", "standalone", "no"
 	if cluster {
-		enabled, mode, yes = "1", "cluster", "yes"
+		enabled, mode, confirmed = "1", "cluster", "yes"
 	}
 	c := dialAt(t, at)
 	c.expectInfo("cluster_enabled", enabled)
 	c.expectInfo("redis_mode", mode)
 	c.expectInfo("tcp_port", strconv.Itoa(at.Port))
 	c.match("HELLO 2", `"mode" "`+mode+`"`)
-	c.expect("CONFIG GET cluster-enabled", `["cluster-enabled" "`+yes+`"]`)
+	c.expect("CONFIG GET cluster-enabled", `["cluster-enabled" "`+confirmed+`"]`)
 	c.expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, at.Port))
 }
 
@@ -31,8 +31,8 @@ func expectMode(t *testing.T, at *net.TCPAddr, cluster bool) {
 func TestPorts(t *testing.T) {
 	g := node(t)
 	expectMode(t, g.Addr(), false)
-	expectMode(t, g.SlotsAddr(), true)
-	dialAt(t, g.Addr()).expectInfo("troupe_slots_port", strconv.Itoa(g.SlotsAddr().Port))
+	expectMode(t, g.ClusterModeAddr(), true)
+	dialAt(t, g.Addr()).expectInfo("troupe_slots_port", strconv.Itoa(g.ClusterModeAddr().Port))
 }
 
 // TestClusterEnabled: Redis's own directive makes the plain port one of a Redis Cluster,
@@ -40,18 +40,18 @@ func TestPorts(t *testing.T) {
 func TestClusterEnabled(t *testing.T) {
 	g := node(t, func(c *gateway.Config) { c.ClusterEnabled = true })
 	expectMode(t, g.Addr(), true)
-	if g.SlotsAddr() != g.Addr() {
-		t.Errorf("another port, %v, beside %v", g.SlotsAddr(), g.Addr())
+	if g.ClusterModeAddr() != g.Addr() {
+		t.Errorf("another port, %v, beside %v", g.ClusterModeAddr(), g.Addr())
 	}
 	free, err := freeport.Find(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	g = node(t, func(c *gateway.Config) { c.ClusterEnabled, c.SlotsPort = true, free[0] })
+	g = node(t, func(c *gateway.Config) { c.ClusterEnabled, c.ClusterModePort = true, free[0] })
 	expectMode(t, g.Addr(), true)
-	expectMode(t, g.SlotsAddr(), true)
-	if g.SlotsAddr().Port != free[0] {
-		t.Errorf("at %v, not at port %d", g.SlotsAddr(), free[0])
+	expectMode(t, g.ClusterModeAddr(), true)
+	if g.ClusterModeAddr().Port != free[0] {
+		t.Errorf("at %v, not at port %d", g.ClusterModeAddr(), free[0])
 	}
 }
 
@@ -63,13 +63,13 @@ func TestSlotsPortTaken(t *testing.T) {
 	}
 	defer l.Close()
 	cfg := gateway.DefaultConfig()
-	cfg.Port, cfg.SlotsPort = 0, l.Addr().(*net.TCPAddr).Port
+	cfg.Port, cfg.ClusterModePort = 0, l.Addr().(*net.TCPAddr).Port
 	g, err := gateway.Start(cfg)
 	if err == nil {
 		g.Stop()
 		t.Fatal("it has started")
 	}
-	if want := fmt.Sprintf("--slots-port %d: this port is taken", cfg.SlotsPort); !strings.Contains(err.Error(), want) {
+	if want := fmt.Sprintf("--slots-port %d: this port is taken", cfg.ClusterModePort); !strings.Contains(err.Error(), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
@@ -77,7 +77,7 @@ func TestSlotsPortTaken(t *testing.T) {
 // TestPortsShareLimits: what holds for clients holds at both ports.
 func TestPortsShareLimits(t *testing.T) {
 	g := node(t, func(c *gateway.Config) { c.MaxClients, c.RequirePass = 2, "secret" })
-	plain, slots := dialAt(t, g.Addr()), dialAt(t, g.SlotsAddr())
+	plain, slots := dialAt(t, g.Addr()), dialAt(t, g.ClusterModeAddr())
 	for _, c := range []*client{plain, slots} {
 		c.match("GET k", "^-NOAUTH")
 		c.expect("AUTH secret", "+OK")
@@ -85,7 +85,7 @@ func TestPortsShareLimits(t *testing.T) {
 	if list := plain.do("CLIENT LIST"); strings.Count(list, "id=") != 2 {
 		t.Errorf("not both clients: %s", list)
 	}
-	for _, at := range []net.Addr{g.Addr(), g.SlotsAddr()} {
+	for _, at := range []net.Addr{g.Addr(), g.ClusterModeAddr()} {
 		if got := dialAt(t, at).read(); got != "-ERR max number of clients reached" {
 			t.Errorf("a third client at %v: %s", at, got)
 		}

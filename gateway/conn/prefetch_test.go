@@ -59,17 +59,17 @@ func TestPrefetchIsNotSeen(t *testing.T) {
 		"EVAL return{redis.call('incr',KEYS[1])} 1 n:KEY", "HELLO 3", "HELLO 2", "RESET",
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		var in strings.Builder
+		var keySlot strings.Builder
 		for range rapid.IntRange(1, 60).Draw(t, "commands") {
 			line := strings.ReplaceAll(rapid.SampledFrom(lines).Draw(t, "line"), "KEY", fmt.Sprint("k", rapid.IntRange(0, 9).Draw(t, "key")))
 			if rapid.IntRange(0, 9).Draw(t, "form") == 0 && !strings.Contains(line, "'") {
-				in.WriteString(line + "\r\n") // inline
+				keySlot.WriteString(line + "\r\n") // inline
 			} else {
-				in.WriteString(words(line))
+				keySlot.WriteString(words(line))
 			}
 		}
 		var pieces []string
-		for rest := in.String(); rest != ""; {
+		for rest := keySlot.String(); rest != ""; {
 			n := rapid.IntRange(1, len(rest)).Draw(t, "piece")
 			pieces, rest = append(pieces, rest[:n]), rest[n:]
 		}
@@ -87,9 +87,9 @@ func TestPrefetchIsNotSeen(t *testing.T) {
 func TestPrefetchReadsAsItWasTold(t *testing.T) {
 	c := dial(t, node(t, func(cfg *gateway.Config) { cfg.RequirePass = "sesame" }))
 	long := strings.Repeat("x", 20000) // more than who has not logged in may send
-	in := words("GET a") + words("AUTH sesame") + words("SET a "+long) + words("STRLEN a") + words("GET b") + words("RESET") +
+	keySlot := words("GET a") + words("AUTH sesame") + words("SET a "+long) + words("STRLEN a") + words("GET b") + words("RESET") +
 		words("GET a") + words("SET a "+long)
-	if _, err := io.WriteString(c.c, in); err != nil {
+	if _, err := io.WriteString(c.c, keySlot); err != nil {
 		t.Fatal(err)
 	}
 	c.c.SetReadDeadline(time.Now().Add(patience))

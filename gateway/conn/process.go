@@ -25,25 +25,25 @@ type processInfo struct {
 	SystemBytes func() int64  // the machine's memory, 0 where the system does not tell
 
 	mu   sync.Mutex
-	last look
+	last processSample
 }
 
 // look is what was seen at a time.
-type look struct {
+type processSample struct {
 	at       time.Time
 	resident int64         // bytes of physical memory, 0 where the system does not tell
-	pause    time.Duration // the longest of a collection of garbage
+	gcPause  time.Duration // the longest of a collection of garbage
 }
 
 // lookAgainAfter is how old a look may be.
-const lookAgainAfter = time.Second / ticksPerSecond
+const processSampleTTL = time.Second / ticksPerSecond
 
 // Look returns a look that is young enough.
-func (p *processInfo) Look() look {
+func (p *processInfo) Sample() processSample {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now := time.Now(); now.Sub(p.last.at) >= lookAgainAfter {
-		p.last = look{at: now, resident: residentBytes(), pause: collector.LongestPause()}
+	if now := time.Now(); now.Sub(p.last.at) >= processSampleTTL {
+		p.last = processSample{at: now, resident: residentBytes(), gcPause: collector.LongestPause()}
 	}
 	return p.last
 }
@@ -61,7 +61,7 @@ func residentBytes() int64 {
 	if err != nil {
 		return 0
 	}
-	return fieldOf(string(text), 1) * int64(os.Getpagesize())
+	return intField(string(text), 1) * int64(os.Getpagesize())
 }
 
 func systemBytes() int64 {
@@ -69,10 +69,10 @@ func systemBytes() int64 {
 	if err != nil {
 		return 0
 	}
-	return fieldOf(string(text), 1) << 10
+	return intField(string(text), 1) << 10
 }
 
-func fieldOf(text string, i int) int64 {
+func intField(text string, i int) int64 {
 	fields := strings.Fields(text)
 	if i >= len(fields) {
 		return 0

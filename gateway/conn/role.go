@@ -69,24 +69,24 @@ var waitAOFSpec = command.Spec{
 }
 
 func role(s *session.Session, r *session.LocalCall) {
-	if m := s.Server.Limits.Load().Master; m != nil {
+	if m := s.Server.Limits.Load().Upstream; m != nil {
 		r.Out.Array(5)
 		r.Out.BulkString("slave")
 		r.Out.BulkString(m.Host)
 		r.Out.Int(int64(m.Port))
-		r.Out.BulkString(string(m.StateAt(s.Server)))
+		r.Out.BulkString(string(m.EffectiveState(s.Server)))
 		r.Out.Int(s.Server.Importer.Offset())
 		return
 	}
-	last, committed := offsets(s.Conn.Log())
-	servers, _ := s.Server.Downstreams.Status()
-	_, last = shownStream(servers, last)
+	last, committed := logOffsets(s.Conn.Log())
+	downstream, _ := s.Server.Downstreams.Status()
+	_, last = reportedStream(downstream, last)
 	inSync := inSyncReplicas(s)
 	r.Out.Array(3)
 	r.Out.BulkString("master")
 	r.Out.Int(last)
-	r.Out.Array(len(servers) + len(inSync))
-	for _, c := range servers {
+	r.Out.Array(len(downstream) + len(inSync))
+	for _, c := range downstream {
 		r.Out.Array(3)
 		r.Out.BulkString(c.Host)
 		r.Out.BulkInt(int64(c.Port))
@@ -94,35 +94,35 @@ func role(s *session.Session, r *session.LocalCall) {
 	}
 	for _, m := range inSync {
 		r.Out.Array(3)
-		r.Out.BulkString(hostOf(s, m))
-		r.Out.BulkString(strconv.Itoa(portOf(s, m)))
+		r.Out.BulkString(advertisedHost(s, m))
+		r.Out.BulkString(strconv.Itoa(advertisedPort(s, m)))
 		r.Out.BulkString(strconv.FormatInt(committed, 10))
 	}
 }
 
 // shownStream returns the ID and the offset of the first replica's stream: tools compare these with a replica's own. Without Redis
 // servers as replicas the offset is that of the node's log.
-func shownStream(servers []session.DownstreamStatus, log int64) (id string, offset int64) {
-	if len(servers) == 0 {
-		return noReplID, log
+func reportedStream(downstream []session.DownstreamStatus, logOffset int64) (id string, offset int64) {
+	if len(downstream) == 0 {
+		return noReplID, logOffset
 	}
-	return servers[0].ID, servers[0].Offset
+	return downstream[0].ID, downstream[0].Offset
 }
 
 // roleFields are the first fields of INFO's section Replication.
-func roleFields(w *report) {
+func roleFields(w *infoReport) {
 	l := w.srv.Limits.Load()
-	m := l.Master
+	m := l.Upstream
 	if m == nil {
 		w.field("role", "master")
 		return
 	}
 	link, one := "down", map[bool]int{true: 1}
-	if m.StateAt(w.srv) == session.MasterUp {
+	if m.EffectiveState(w.srv) == session.UpstreamUp {
 		link = "up"
 	}
 	w.fields("role", "slave", "master_host", m.Host, "master_port", m.Port, "master_link_status", link,
-		"master_sync_in_progress", one[m.State == session.MasterLoading], "slave_repl_offset", w.srv.Importer.Offset(),
+		"master_sync_in_progress", one[m.State == session.UpstreamLoading], "slave_repl_offset", w.srv.Importer.Offset(),
 		"slave_priority", 0, "slave_read_only", one[l.ReadOnly]) // priority 0: no Sentinel is to promote the cluster
 }
 
@@ -133,7 +133,7 @@ func inSyncReplicas(s *session.Session) []*directory.Member {
 }
 
 // offsets returns how far a node's log is, and how far all replicas have it. Both are 0 if nobody needs the log.
-func offsets(l *changelog.Log) (last, committed int64) {
+func logOffsets(l *changelog.Log) (last, committed int64) {
 	if l == nil {
 		return 0, 0
 	}
@@ -146,7 +146,7 @@ const (
 )
 
 // milliseconds parses argument i as Redis does a timeout, or writes the error.
-func milliseconds(r *session.LocalCall, i int) (int64, bool) {
+func timeoutArg(r *session.LocalCall, i int) (int64, bool) {
 	ms, ok := num.ParseInt(r.Args[i])
 	switch {
 	case !ok:
@@ -163,24 +163,24 @@ func milliseconds(r *session.LocalCall, i int) (int64, bool) {
 // be there else. At a port that stands for the whole cluster that is the least of any key. Redis servers that follow the
 // cluster at this node count when they have acknowledged.
 func wait(s *session.Session, r *session.LocalCall) {
-	wanted, ok := integer(r, 1, reply.ErrNotInteger)
+	wanted, ok := intArg(r, 1, reply.ErrNotInteger)
 	if !ok {
 		return
 	}
-	ms, ok := milliseconds(r, 2)
+	ms, ok := timeoutArg(r, 2)
 	if !ok {
 		return
 	}
-	servers := s.Server.Downstreams.Acknowledged()
+	downstreamAcks := s.Server.Downstreams.Acknowledged()
 	count := func() int64 {
 		d := s.Server.Env.Topology.Load()
-		if s.Port.Cluster {
-			return int64(len(d.InSyncReplicas(d.Self)) + servers())
+		if s.Port.ClusterMode {
+			return int64(len(d.InSyncReplicas(d.Self)) + downstreamAcks())
 		}
-		return int64(d.FaultTolerance() + servers())
+		return int64(d.FaultTolerance() + downstreamAcks())
 	}
-	r.Until(s, func() bool { return count() >= wanted }, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
-		s.Conn.Await() // the replies may have been suppressed
+	r.WaitUntil(s, func() bool { return count() >= wanted }, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
+		s.Conn.AwaitCommit() // the replies may have been suppressed
 		r.Out.Int(count())
 	})
 }
@@ -192,11 +192,11 @@ const (
 )
 
 // durability parses what WAITAOF waits for, or writes the error.
-func durability(r *session.LocalCall) (wanted marks.Durability, ok bool) {
-	local, isLocal := num.ParseInt(r.Args[1])
+func parseWaitAOF(r *session.LocalCall) (wanted marks.Durability, ok bool) {
+	local, localOK := num.ParseInt(r.Args[1])
 	numReplicas, replicasOK := num.ParseInt(r.Args[2])
 	switch {
-	case !isLocal:
+	case !localOK:
 		r.Out.Error(reply.ErrNotInteger)
 	case local < 0 || local > 1:
 		r.Out.Error(errNumLocal)
@@ -211,11 +211,11 @@ func durability(r *session.LocalCall) (wanted marks.Durability, ok bool) {
 // waitAOF answers whether the writes so far are durable at the owners of all keys, and at how many other nodes. It counts only what
 // it has seen to be so, which is nothing if it does not wait.
 func waitAOF(s *session.Session, r *session.LocalCall) {
-	wanted, ok := durability(r)
+	wanted, ok := parseWaitAOF(r)
 	if !ok {
 		return
 	}
-	ms, ok := milliseconds(r, 3)
+	ms, ok := timeoutArg(r, 3)
 	if !ok {
 		return
 	}
@@ -223,21 +223,21 @@ func waitAOF(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errNoAOF)
 		return
 	}
-	var is marks.Durability
-	look := func() (marks.Durability, bool) { return is, wanted == is }
-	if c, ok := s.Server.Cluster.(session.Flushing); ok {
-		look = c.Flusher().Watch(wanted)
+	var reached marks.Durability
+	poll := func() (marks.Durability, bool) { return reached, wanted == reached }
+	if c, ok := s.Server.Cluster.(session.FlusherSource); ok {
+		poll = c.Flusher().Watch(wanted)
 	}
-	r.Until(s, func() (enough bool) {
-		is, enough = look()
+	r.WaitUntil(s, func() (enough bool) {
+		reached, enough = poll()
 		return enough
 	}, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
 		local := int64(0)
-		if is.Primaries {
+		if reached.Primaries {
 			local = 1
 		}
 		r.Out.Array(2)
 		r.Out.Int(local)
-		r.Out.Int(int64(is.Replicas))
+		r.Out.Int(int64(reached.Replicas))
 	})
 }

@@ -71,8 +71,8 @@ const (
 
 // save replies once all keys are saved. Other clients are served meanwhile.
 func save(s *session.Session, r *session.LocalCall) {
-	r.Later(s, func(done func(any)) {
-		if !s.Server.Saves.Begin(func(err error) { done(err) }) {
+	r.Async(s, func(done func(any)) {
+		if !s.Server.Saver.Begin(func(err error) { done(err) }) {
 			done(errSaving)
 		}
 	}, func(r *session.LocalCall, v any) {
@@ -91,9 +91,9 @@ func save(s *session.Session, r *session.LocalCall) {
 // has other words for that.
 func bgsave(s *session.Session, r *session.LocalCall) {
 	switch {
-	case len(r.Args) > 2 || len(r.Args) == 2 && !is(r, 1, "schedule"):
+	case len(r.Args) > 2 || len(r.Args) == 2 && !argIs(r, 1, "schedule"):
 		r.Out.Error(reply.ErrSyntax)
-	case !s.Server.Saves.Begin(func(error) {}):
+	case !s.Server.Saver.Begin(func(error) {}):
 		r.Out.Error(errSaving)
 	case r.Tx != nil:
 		r.Out.Simple("Background saving scheduled")
@@ -106,7 +106,7 @@ func bgsave(s *session.Session, r *session.LocalCall) {
 func lastsave(s *session.Session, r *session.LocalCall) { r.Out.Int(lastSaved(s.Server).Unix()) }
 
 func lastSaved(srv *session.Server) time.Time {
-	if st := srv.Saves.Status(); !st.Last.IsZero() {
+	if st := srv.Saver.Status(); !st.Last.IsZero() {
 		return st.Last
 	}
 	return srv.Started
@@ -114,7 +114,7 @@ func lastSaved(srv *session.Server) time.Time {
 
 func bgrewriteaof(s *session.Session, r *session.LocalCall) {
 	switch {
-	case !s.Server.Saves.Rewrite():
+	case !s.Server.Saver.Rewrite():
 		r.Out.Error(errRewriting)
 	case r.Tx != nil:
 		r.Out.Simple("Background append only file rewriting scheduled")

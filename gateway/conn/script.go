@@ -151,4 +151,4 @@ var scriptHelpLines = []string{
 	"    Teaches the server a script without running it. Answers its SHA1.",
 }
 
-func scriptHelp(_ *session.Session, r *session.LocalCall) { help(r, scriptHelpLines) }
+func scriptHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, scriptHelpLines) }

@@ -20,13 +20,13 @@ import (
 
 // libraryWait is how long SCRIPT LOAD waits for the catalog, without which the script
 // is known to all nodes of today.
-const libraryWait = 3 * time.Second
+const scriptStoreTimeout = 3 * time.Second
 
 func scriptExists(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		found := make([]bool, len(r.Args)-2)
 		for i, sha := range r.Args[2:] {
-			found[i] = s.Server.KnowsScript(sha)
+			found[i] = s.Server.HasScript(sha)
 		}
 		for _, t := range a {
 			i := 0
@@ -37,15 +37,15 @@ func scriptExists(s *session.Session, r *session.LocalCall) {
 				})
 			}
 		}
-		if silent := s.Server.Silent(a); silent != "" && slices.Contains(found, false) {
-			r.Out.Error(errSilent(silent, "its scripts are not known"))
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && slices.Contains(found, false) {
+			r.Out.Error(errUnresponsive(unresponsive, "its scripts are not known"))
 			return
 		}
 		writeFlags(r.Out, found)
 	})
 }
 
-func scriptExistsHere(srv *session.Server, args [][]byte, w *reply.Writer) {
+func scriptExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	found := make([]bool, len(args)-2)
 	for i, sha := range args[2:] {
 		_, _, found[i] = srv.Env.Scripts.Script(sha)
@@ -65,13 +65,13 @@ func writeFlags(w *reply.Writer, flags []bool) {
 }
 
 func scriptFlush(s *session.Session, r *session.LocalCall) {
-	if len(r.Args) > 3 || len(r.Args) == 3 && !is(r, 2, "sync") && !is(r, 2, "async") {
+	if len(r.Args) > 3 || len(r.Args) == 3 && !argIs(r, 2, "sync") && !argIs(r, 2, "async") {
 		r.Out.Error(errScriptFlushOption)
 		return
 	}
-	lib, ok := s.Server.Cluster.(session.Library)
+	lib, ok := s.Server.Cluster.(session.ScriptStore)
 	if !ok || r.Tx != nil {
-		flushAll(s, r, 0)
+		flushScriptCaches(s, r, 0)
 		return
 	}
 	var epoch uint64
@@ -79,33 +79,33 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 		epoch, err = lib.FlushScripts(ctx)
 		return err
 	}
-	inCatalog(s, r, catalogWait, flush, func(r *session.LocalCall, err error) {
+	runCatalogOp(s, r, catalogTimeout, flush, func(r *session.LocalCall, err error) {
 		if err != nil {
-			r.Out.Error(plain(s.Server, err))
+			r.Out.Error(clientError(s.Server, err))
 			return
 		}
-		flushAll(s, r, epoch)
+		flushScriptCaches(s, r, epoch)
 	})
 }
 
 // flushAll empties the caches of all nodes, once these know what the catalog's library
 // is since epoch: they would fill them from it.
-func flushAll(s *session.Session, r *session.LocalCall, epoch uint64) {
-	if len(s.Server.Others()) == 0 || r.Tx != nil {
+func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
+	if len(s.Server.Peers()) == 0 || r.Tx != nil {
 		s.Server.Env.Scripts.Flush()
 		r.Out.OK()
 		return
 	}
 	topo := s.Server.Env.Topology
-	flushed := func(a session.Answers) bool {
+	flushed := func(a session.PeerReplies) bool {
 		all := topo.Load().Epoch >= epoch
 		a.Each(func(_ directory.MemberNumber, v reply.Value) { all = all && uint64(v.Int) >= epoch })
 		return all
 	}
-	r.AskUntil(s, r.Args, flushed, func(r *session.LocalCall, a session.Answers) {
+	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, a session.PeerReplies) {
 		s.Server.Env.Scripts.Flush()
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its scripts are not forgotten"))
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its scripts are not forgotten"))
 			return
 		}
 		r.Out.OK()
@@ -113,7 +113,7 @@ func flushAll(s *session.Session, r *session.LocalCall, epoch uint64) {
 }
 
 // scriptFlushHere replies with the epoch that the node had before.
-func scriptFlushHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
+func scriptFlushForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(srv.Env.Topology.Load().Epoch))
 	srv.Env.Scripts.Flush()
 }
@@ -143,56 +143,56 @@ func scriptLoad(s *session.Session, r *session.LocalCall) {
 	if r.Tx != nil && r.Tx.Prepared != nil {
 		distribute(r, r.Tx.Prepared)
 	} else if work := prepareScriptLoad(s.Server, r.Args); work != nil && r.Tx == nil {
-		r.Later(s, func(done func(any)) { go func() { done(work()) }() }, distribute)
+		r.Async(s, func(done func(any)) { go func() { done(work()) }() }, distribute)
 	} else {
 		distribute(r, loadScript(s.Server, r.Args[2]))
 	}
 }
 
 // warnedInMinute limits the warnings about scripts that the catalog does not store to one per minute.
-var warnedInMinute atomic.Int64
+var lastWarningMinute atomic.Int64
 
 // distributeScript gives a script that this node has loaded to the catalog and the other nodes, and replies.
 func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResult) {
 	if loaded.err != nil {
-		r.Out.Error(plain(s.Server, loaded.err))
+		r.Out.Error(clientError(s.Server, loaded.err))
 		return
 	}
 	// Nodes that do not answer find it when they are asked to run it.
-	everywhere := func(r *session.LocalCall) {
-		r.AskOthers(s, func(r *session.LocalCall, _ session.Answers) { r.Out.BulkString(loaded.sha) })
+	sendToPeers := func(r *session.LocalCall) {
+		r.QueryPeers(s, func(r *session.LocalCall, _ session.PeerReplies) { r.Out.BulkString(loaded.sha) })
 	}
-	lib, ok := s.Server.Cluster.(session.Library)
+	lib, ok := s.Server.Cluster.(session.ScriptStore)
 	if !ok || r.Tx != nil {
-		everywhere(r)
+		sendToPeers(r)
 		return
 	}
 	if _, stored := lib.Script(loaded.sha); stored {
-		everywhere(r)
+		sendToPeers(r)
 		return
 	}
 	body := bytes.Clone(r.Args[2])
 	load := func(ctx context.Context) error { return lib.LoadScript(ctx, body) }
-	inCatalog(s, r, libraryWait, load, func(r *session.LocalCall, err error) {
-		if now := time.Now().Unix() / 60; err != nil && warnedInMinute.Swap(now) != now {
+	runCatalogOp(s, r, scriptStoreTimeout, load, func(r *session.LocalCall, err error) {
+		if now := time.Now().Unix() / 60; err != nil && lastWarningMinute.Swap(now) != now {
 			slog.Warn("script not stored in the catalog; it is lost when all current nodes have restarted",
 				"sha1", loaded.sha, "error", err)
 		}
-		everywhere(r)
+		sendToPeers(r)
 	})
 }
 
 // scriptLoadHere keeps a script that another node has compiled. This node compiles it when it first runs it.
-func scriptLoadHere(srv *session.Server, args [][]byte, w *reply.Writer) {
+func scriptLoadForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	scripts := srv.Env.Scripts
 	scripts.AddFromPeer(args[2], scripts.Generation(), true)
 	w.OK()
 }
 
 // inCatalog does something that waits for the catalog.
-func inCatalog(s *session.Session, r *session.LocalCall, timeout time.Duration, do func(context.Context) error,
+func runCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, do func(context.Context) error,
 	then func(r *session.LocalCall, err error)) {
-	r.Later(s, func(done func(any)) {
+	r.Async(s, func(done func(any)) {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), timeout)
 			defer cancel()
@@ -205,12 +205,12 @@ func inCatalog(s *session.Session, r *session.LocalCall, timeout time.Duration, 
 }
 
 // errSilent tells of nodes that are held to be up and do not answer.
-func errSilent(names, so string) reply.Error {
-	return reply.Error("CLUSTERDOWN no answer from " + oneLine([]byte(names)) + ": " + so)
+func errUnresponsive(names, consequence string) reply.Error {
+	return reply.Error("CLUSTERDOWN no answer from " + oneLine([]byte(names)) + ": " + consequence)
 }
 
 // numberOf reads an id that was checked before.
-func numberOf(arg []byte) int64 {
+func parseValidatedInt(arg []byte) int64 {
 	n, _ := num.ParseInt(arg)
 	return n
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	errScriptDebugWord    reply.Error = "ERR Use SCRIPT DEBUG YES/SYNC/NO"
+	errScriptDebugMode    reply.Error = "ERR Use SCRIPT DEBUG YES/SYNC/NO"
 	errScriptDebugInMulti reply.Error = "ERR SCRIPT DEBUG must be called outside a pipeline"
 )
 
@@ -20,31 +20,31 @@ func scriptDebug(s *session.Session, r *session.LocalCall) {
 	switch {
 	case r.Tx != nil:
 		r.Out.Error(errScriptDebugInMulti)
-	case is(r, 2, "no"):
+	case argIs(r, 2, "no"):
 		s.Debugger = nil
 		r.Out.OK()
-	case is(r, 2, "yes"), is(r, 2, "sync"):
-		s.Debugger = &debugger{keeps: is(r, 2, "sync")}
+	case argIs(r, 2, "yes"), argIs(r, 2, "sync"):
+		s.Debugger = &debugger{syncMode: argIs(r, 2, "sync")}
 		r.Out.OK()
 	default:
-		r.Out.Error(errScriptDebugWord)
+		r.Out.Error(errScriptDebugMode)
 	}
 }
 
 // debugger is the shell of the debugger for one script, which runs on a goroutine of its own. The client waits while that
 // runs, and the goroutine while the client thinks.
 type debugger struct {
-	keeps bool           // what the script changes is kept: SYNC
-	turns chan debugTurn // nil: the script has not begun
-	gone  atomic.Bool    // the client has
+	syncMode     bool              // what the script changes is kept: SYNC
+	requests     chan debugRequest // nil: the script has not begun
+	disconnected atomic.Bool       // the client has
 
 	// These are the goroutine's.
-	turn  debugTurn
-	calls debuggedCalls
+	request debugRequest
+	calls   debugExecutor
 }
 
 // debugTurn is a command of the client.
-type debugTurn struct {
+type debugRequest struct {
 	args   []string
 	submit func(*saga.Call, func()) // see session.Aside
 	done   func(any)                // takes a debugReply
@@ -52,75 +52,75 @@ type debugTurn struct {
 
 // debugReply is what the client gets for a command.
 type debugReply struct {
-	lines []string
-	last  *reply.Writer // the script's own reply, nil: it has not ended
+	lines  []string
+	result *reply.Writer // the script's own reply, nil: it has not ended
 }
 
 // Begun implements session.Debugger.
-func (d *debugger) Begun() bool { return d.turns != nil }
+func (d *debugger) Started() bool { return d.requests != nil }
 
 // End implements session.Debugger.
-func (d *debugger) End() {
-	if !d.gone.Swap(true) && d.turns != nil {
-		close(d.turns)
+func (d *debugger) Close() {
+	if !d.disconnected.Swap(true) && d.requests != nil {
+		close(d.requests)
 	}
 }
 
 // Take implements session.Debugger.
-func (d *debugger) Take(s *session.Session, r *session.LocalCall) {
-	s.Conn.EndOnHangup = true
-	r.Later(s, func(done func(any)) {
-		turn := debugTurn{submit: s.Submitter(), done: done}
-		if d.turns == nil {
-			d.turns, d.turn = make(chan debugTurn, 1), turn
-			d.calls = debuggedCalls{debugger: d, env: s.Server.Env, db: s.DB, user: s.User}
+func (d *debugger) Handle(s *session.Session, r *session.LocalCall) {
+	s.Conn.CloseOnHangup = true
+	r.Async(s, func(done func(any)) {
+		request := debugRequest{submit: s.Submitter(), done: done}
+		if d.requests == nil {
+			d.requests, d.request = make(chan debugRequest, 1), request
+			d.calls = debugExecutor{debugger: d, env: s.Server.Env, db: s.DB, user: s.User}
 			go d.run(&saga.Call{Cmd: r.Cmd, Args: words.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}})
 			return
 		}
 		for _, arg := range r.Args {
-			turn.args = append(turn.args, string(arg))
+			request.args = append(request.args, string(arg))
 		}
-		d.turns <- turn
+		d.requests <- request
 	}, func(r *session.LocalCall, v any) {
 		response := v.(debugReply)
 		r.Out.Array(len(response.lines))
 		for _, line := range response.lines {
 			r.Out.Simple(line)
 		}
-		if response.last != nil {
-			r.Out.Raw(response.last.Buf)
+		if response.result != nil {
+			r.Out.Raw(response.result.Buf)
 			s.Conn.CloseAfterReply()
 		}
 	})
 }
 
 // errDebuggerGone ends a script whose client has gone.
-var errDebuggerGone = errors.New("ERR the client has gone")
+var errDebuggerDisconnected = errors.New("ERR the client has gone")
 
 // run runs the script of an EVAL, and gives the client its reply.
 func (d *debugger) run(eval *saga.Call) {
 	c, out := &d.calls, eval.Out
-	c.req = script.Request{Body: eval.Args[1], Caller: c, Kill: &d.gone}
-	if why := saga.ParseScriptArgs(&c.req, eval.Cmd, eval.Args); why != "" {
-		out.Error(why)
-	} else if err := c.end(c.env.Scripts.Debug(&c.req, d, &c.log, out)); err != nil {
+	c.req = script.Request{Body: eval.Args[1], Caller: c, Kill: &d.disconnected}
+	if reason := saga.ParseScriptArgs(&c.req, eval.Cmd, eval.Args); reason != "" {
+		out.Error(reason)
+	} else if err := c.finish(c.env.Scripts.Debug(&c.req, d, &c.log, out)); err != nil {
 		out.Buf = out.Buf[:0]
 		out.Error(reply.Error(err.Error()))
 	}
-	if d.turn.done != nil {
-		d.turn.done(debugReply{append(c.log.Drain(), "<endsession>"), out})
+	if d.request.done != nil {
+		d.request.done(debugReply{append(c.log.Drain(), "<endsession>"), out})
 	}
 }
 
 // Prompt implements script.Console.
 func (d *debugger) Prompt(lines []string) []string {
-	if !d.keeps {
+	if !d.syncMode {
 		d.calls.undo()
 	}
-	d.turn.done(debugReply{lines: lines})
-	var there bool
-	if d.turn, there = <-d.turns; !there {
-		panic(script.Abort{Reason: errDebuggerGone})
+	d.request.done(debugReply{lines: lines})
+	var open bool
+	if d.request, open = <-d.requests; !open {
+		panic(script.Abort{Reason: errDebuggerDisconnected})
 	}
-	return d.turn.args
+	return d.request.args
 }

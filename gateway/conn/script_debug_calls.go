@@ -21,8 +21,8 @@ var debuggedSpec = command.Spec{
 const maxDebuggedBytes = 64 << 20
 
 const (
-	errDebuggedTooMuch reply.Error = "ERR The script calls more commands than the debugger can remember; nothing was done"
-	errDebuggedChanged reply.Error = "ERR The script had to give way to another command, and would not run the same way again; nothing was done"
+	errDebugHistoryFull reply.Error = "ERR The script calls more commands than the debugger can remember; nothing was done"
+	errDebugDiverged    reply.Error = "ERR The script had to give way to another command, and would not run the same way again; nothing was done"
 
 	hintRepeated = "<hint> The script's writes are undone at each stop and repeated, and one had another result this time: " +
 		"it depends on time or chance, or on keys that others have changed. SCRIPT DEBUG SYNC repeats nothing."
@@ -34,7 +34,7 @@ const (
 // with the writes so far. With SYNC there is one saga, which is committed at the end.
 //
 // The script's goroutine and the saga's use it in turns.
-type debuggedCalls struct {
+type debugExecutor struct {
 	*debugger
 	env  *saga.Env
 	db   int
@@ -42,12 +42,12 @@ type debuggedCalls struct {
 	req  script.Request
 	log  script.Log
 
-	history []debuggedCall // what a saga begins with
-	bytes   int            // of history
-	next    *debuggedCall  // what it does after that, nil: it ends
-	commits bool           // when it ends
-	differs bool           // a command of history has had another reply
-	saga    *debuggedSaga  // nil: none is under way
+	history  []debuggedCall // what a saga begins with
+	bytes    int            // of history
+	next     *debuggedCall  // what it does after that, nil: it ends
+	commit   bool           // when it ends
+	diverged bool           // a command of history has had another reply
+	saga     *debuggedSaga  // nil: none is under way
 }
 
 type debuggedCall struct {
@@ -73,88 +73,88 @@ type debuggedSaga struct {
 }
 
 // Call implements script.Caller.
-func (c *debuggedCalls) Call(args [][]byte, w *reply.Writer, _ bool) {
-	call, differed := &debuggedCall{args: words.Clone(args), out: reply.Writer{Proto: w.Proto}}, c.differs
-	if !c.ask(call) {
-		panic(script.Abort{Reason: c.failure()})
+func (c *debugExecutor) Call(args [][]byte, w *reply.Writer, _ bool) {
+	call, wasDiverged := &debuggedCall{args: words.Clone(args), out: reply.Writer{Proto: w.Proto}}, c.diverged
+	if !c.sendToSaga(call) {
+		panic(script.Abort{Reason: c.takeSagaError()})
 	}
-	if c.differs && !differed {
+	if c.diverged && !wasDiverged {
 		c.log.Add(hintRepeated)
 	}
 	if w.Raw(call.out.Buf); c.bytes > maxDebuggedBytes {
-		panic(script.Abort{Reason: errors.New(string(errDebuggedTooMuch))})
+		panic(script.Abort{Reason: errors.New(string(errDebugHistoryFull))})
 	}
 }
 
 // CheckACL implements script.ACLChecker.
-func (c *debuggedCalls) CheckACL(args [][]byte) (known, allowed bool) {
+func (c *debugExecutor) CheckACL(args [][]byte) (known, allowed bool) {
 	return saga.Allows(c.env.Table, c.user, args, new([]command.KeyPos))
 }
 
 // ask gives the saga its next command, or nil for its end, and waits. It begins one if there is none, and returns false if
 // that has ended.
-func (c *debuggedCalls) ask(call *debuggedCall) bool {
+func (c *debugExecutor) sendToSaga(call *debuggedCall) bool {
 	if c.next = call; c.saga != nil {
 		c.saga.proceed <- struct{}{}
 		return <-c.saga.served
 	}
 	s := &debuggedSaga{proceed: make(chan struct{}, 1), served: make(chan bool, 1)}
 	c.saga = s
-	c.turn.submit(&saga.Call{Cmd: c.env.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: c.db, Out: &s.out}, func() { s.served <- false })
+	c.request.submit(&saga.Call{Cmd: c.env.Find(debuggedSpec.Name), Args: [][]byte{nil}, DB: c.db, Out: &s.out}, func() { s.served <- false })
 	return <-s.served
 }
 
 // failure forgets the saga, which has ended, and returns why it has not committed, or nil.
-func (c *debuggedCalls) failure() error {
+func (c *debugExecutor) takeSagaError() error {
 	v, _ := reply.Parse(c.saga.out.Buf)
 	switch c.saga = nil; {
 	case !v.IsError():
 		return nil
-	case c.keeps && c.differs:
-		return errors.New(string(errDebuggedChanged))
+	case c.syncMode && c.diverged:
+		return errors.New(string(errDebugDiverged))
 	}
 	return errors.New(string(v.Bulk))
 }
 
 // undo undoes the saga, if there is one.
-func (c *debuggedCalls) undo() {
+func (c *debugExecutor) undo() {
 	if c.saga != nil {
-		c.ask(nil)
+		c.sendToSaga(nil)
 		c.saga = nil
 	}
 }
 
 // end ends the saga after the script, which was aborted if there is an error. It returns why nothing is kept that should be.
-func (c *debuggedCalls) end(aborted error) error {
-	if c.commits = aborted == nil && c.keeps && !c.gone.Load(); !c.commits || c.saga == nil {
+func (c *debugExecutor) finish(aborted error) error {
+	if c.commit = aborted == nil && c.syncMode && !c.disconnected.Load(); !c.commit || c.saga == nil {
 		c.undo()
 		return errors.Unwrap(aborted)
 	}
-	c.ask(nil)
-	return c.failure()
+	c.sendToSaga(nil)
+	return c.takeSagaError()
 }
 
 // serveDebugged is the program of a debugged script's saga. Like any it may be stopped at a step, and run again.
-func serveDebugged(t *saga.Tx) {
+func debugSagaProgram(t *saga.Tx) {
 	c := &t.Call.Local.(*session.Session).Debugger.(*debugger).calls
 	s, proxy := c.saga, saga.NewProxy(t, &c.req)
 	for _, call := range c.history {
-		again := reply.Writer{Proto: call.out.Proto}
-		proxy.Call(call.args, &again)
-		c.differs = c.differs || !bytes.Equal(again.Buf, call.out.Buf)
+		replayed := reply.Writer{Proto: call.out.Proto}
+		proxy.Call(call.args, &replayed)
+		c.diverged = c.diverged || !bytes.Equal(replayed.Buf, call.out.Buf)
 	}
-	for c.next != nil && !(c.keeps && c.differs) {
+	for c.next != nil && !(c.syncMode && c.diverged) {
 		call := c.next
 		call.out.Buf = nil
 		proxy.Call(call.args, &call.out)
-		if info, _ := c.env.Table.Resolve(call.args); c.keeps || info != nil && info.Flags&command.ReadOnly == 0 {
+		if info, _ := c.env.Table.Resolve(call.args); c.syncMode || info != nil && info.Flags&command.ReadOnly == 0 {
 			c.history = append(c.history, *call)
 			c.bytes += call.size()
 		}
 		s.served <- true
 		<-s.proceed
 	}
-	if t.Out.OK(); !c.commits || c.differs {
+	if t.Out.OK(); !c.commit || c.diverged {
 		proxy.Undo()
 	}
 }

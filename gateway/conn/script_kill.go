@@ -8,55 +8,55 @@ import (
 )
 
 // killer is SCRIPT KILL or FUNCTION KILL.
-type killer struct{ kind saga.ScriptKind }
+type scriptKiller struct{ kind saga.ScriptKind }
 
-var scriptKill, functionKill = killer{saga.EvalScript}, killer{saga.FunctionScript}
+var scriptKill, functionKill = scriptKiller{saga.EvalScript}, scriptKiller{saga.FunctionScript}
 
 // run ends the slow scripts of all nodes, or if none is slow, the one that
 // runs for the longest.
-func (k killer) run(s *session.Session, r *session.LocalCall) {
-	others := s.Server.Others()
-	if len(others) == 0 || r.Tx != nil {
-		k.alone(s, r)
+func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
+	peers := s.Server.Peers()
+	if len(peers) == 0 || r.Tx != nil {
+		k.killLocal(s, r)
 		return
 	}
-	r.AskNodes(s, others, [][]byte{killSlow}, func(r *session.LocalCall, a session.Answers) {
-		mine := s.Server.Env.ScriptTracker.KillSlow(k.kind)
-		running, slow, ended, oldest, at := mine.Running, mine.Slow, mine.Killed, mine.Oldest, directory.MemberNumber(0)
+	r.QueryNodes(s, peers, [][]byte{killSlow}, func(r *session.LocalCall, a session.PeerReplies) {
+		local := s.Server.Env.ScriptTracker.KillSlow(k.kind)
+		running, slow, killed, oldest, oldestNode := local.Running, local.Slow, local.Killed, local.Oldest, directory.MemberNumber(0)
 		for _, t := range a {
-			there := readKilling(t.Reply)
-			running, slow, ended = running+there.running, slow+there.slow, ended+there.killed
-			if there.running > 0 && (oldest == 0 || there.oldest < oldest) {
-				oldest, at = there.oldest, t.From
+			remote := parseKillResult(t.Reply)
+			running, slow, killed = running+remote.running, slow+remote.slow, killed+remote.killed
+			if remote.running > 0 && (oldest == 0 || remote.oldest < oldest) {
+				oldest, oldestNode = remote.oldest, t.From
 			}
 		}
 		switch {
-		case running > 0 && slow == 0 && at == 0:
-			k.alone(s, r)
+		case running > 0 && slow == 0 && oldestNode == 0:
+			k.killLocal(s, r)
 		case running > 0 && slow == 0:
-			r.AskNodes(s, []directory.MemberNumber{at}, [][]byte{killOldest}, func(r *session.LocalCall, a session.Answers) {
-				if silent := s.Server.Silent(a); silent != "" {
-					r.Out.Error(errSilent(silent, "its script may still be running"))
+			r.QueryNodes(s, []directory.MemberNumber{oldestNode}, [][]byte{killOldest}, func(r *session.LocalCall, a session.PeerReplies) {
+				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+					r.Out.Error(errUnresponsive(unresponsive, "its script may still be running"))
 					return
 				}
-				there := readKilling(a[0].Reply)
-				k.answer(s, r, there.running, there.killed)
+				remote := parseKillResult(a[0].Reply)
+				k.writeReply(s, r, remote.running, remote.killed)
 			})
-		case running == 0 && s.Server.Silent(a) != "":
-			r.Out.Error(errSilent(s.Server.Silent(a), "whether it runs scripts is not known"))
+		case running == 0 && s.Server.Unresponsive(a) != "":
+			r.Out.Error(errUnresponsive(s.Server.Unresponsive(a), "whether it runs scripts is not known"))
 		default:
-			k.answer(s, r, running, ended)
+			k.writeReply(s, r, running, killed)
 		}
 	})
 }
 
 // alone ends scripts of this node.
-func (k killer) alone(s *session.Session, r *session.LocalCall) {
+func (k scriptKiller) killLocal(s *session.Session, r *session.LocalCall) {
 	running, killed := s.Server.Env.ScriptTracker.Kill(k.kind)
-	k.answer(s, r, running, killed)
+	k.writeReply(s, r, running, killed)
 }
 
-func (k killer) answer(s *session.Session, r *session.LocalCall, running, killed int) {
+func (k scriptKiller) writeReply(s *session.Session, r *session.LocalCall, running, killed int) {
 	switch busy := s.Server.Env.ScriptTracker.BusyWith(); {
 	case running == 0 && busy != saga.NoScript && busy != k.kind:
 		r.Out.Error(busy.BusyError())
@@ -72,27 +72,27 @@ func (k killer) answer(s *session.Session, r *session.LocalCall, running, killed
 // What another node is asked to kill, and its answer.
 var killSlow, killOldest = []byte("slow"), []byte("oldest")
 
-type killing struct {
+type killResult struct {
 	running, slow, killed int
 	oldest                int64
 }
 
-func readKilling(b []byte) (k killing) {
+func parseKillResult(b []byte) (k killResult) {
 	if b == nil {
 		return k
 	}
 	var n []int64
 	reply.Elements(b, func(v reply.Value) { n = append(n, v.Int) })
-	return killing{int(n[0]), int(n[1]), int(n[2]), n[3]}
+	return killResult{int(n[0]), int(n[1]), int(n[2]), n[3]}
 }
 
-func (k killer) here(srv *session.Server, args [][]byte, w *reply.Writer) {
-	var found killing
-	if len(args) == 1 && sameWord(args[0], string(killOldest)) {
+func (k scriptKiller) forPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	var found killResult
+	if len(args) == 1 && equalFold(args[0], string(killOldest)) {
 		found.running, found.killed = srv.Env.ScriptTracker.Kill(k.kind)
 	} else {
-		mine := srv.Env.ScriptTracker.KillSlow(k.kind)
-		found = killing{mine.Running, mine.Slow, mine.Killed, mine.Oldest}
+		local := srv.Env.ScriptTracker.KillSlow(k.kind)
+		found = killResult{local.Running, local.Slow, local.Killed, local.Oldest}
 	}
 	w.Array(4)
 	for _, n := range []int64{int64(found.running), int64(found.slow), int64(found.killed), found.oldest} {

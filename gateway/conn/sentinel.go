@@ -55,11 +55,11 @@ var sentinelHelpLines = []string{
 }
 
 func sentinel(s *session.Session, r *session.LocalCall) {
-	v, bare, named := viewOf(s), len(r.Args) == 2, len(r.Args) == 3
+	v, noArgs, named := newClusterView(s), len(r.Args) == 2, len(r.Args) == 3
 	switch arg := strings.ToLower(string(r.Args[1])); {
-	case bare && arg == "help":
-		help(r, sentinelHelpLines)
-	case bare && arg == "myid":
+	case noArgs && arg == "help":
+		writeHelp(r, sentinelHelpLines)
+	case noArgs && arg == "myid":
 		r.Out.BulkString(v.me.ID)
 	case slices.Contains([]string{"monitor", "remove", "set", "config", "reset", "flushconfig"}, arg):
 		r.Out.Error(s.Server.Suggest(errNoSentinel))
@@ -69,10 +69,10 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(errNoQuorum)
 	case named && arg == "get-master-addr-by-name":
 		r.Out.Array(2)
-		writeTexts(r.Out, hostOf(s, v.me), strconv.Itoa(portOf(s, v.me)))
+		writeStrings(r.Out, advertisedHost(s, v.me), strconv.Itoa(advertisedPort(s, v.me)))
 	case named && arg == "master":
 		v.writeMaster(s, r.Out, string(r.Args[2]))
-	case bare && arg == "masters":
+	case noArgs && arg == "masters":
 		r.Out.Array(1)
 		v.writeMaster(s, r.Out, s.Server.Config.Value("sentinel-master-name"))
 	case named && (arg == "replicas" || arg == "slaves"):
@@ -80,22 +80,22 @@ func sentinel(s *session.Session, r *session.LocalCall) {
 	case named && arg == "sentinels":
 		v.writeSentinels(s, r.Out)
 	case named && arg == "ckquorum":
-		r.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", 1+len(s.Server.Others())))
+		r.Out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", 1+len(s.Server.Peers())))
 	default:
-		r.Out.Error(badSubcommand("SENTINEL", r.Args[1]))
+		r.Out.Error(errBadSubcommand("SENTINEL", r.Args[1]))
 	}
 }
 
-func (v *view) writeMaster(s *session.Session, w *reply.Writer, name string) {
+func (v *clusterView) writeMaster(s *session.Session, w *reply.Writer, name string) {
 	writeInstance(s, w, v.me, name, "master", "role-reported", "master", "config-epoch", fmt.Sprint(v.epoch(v.me.Number)),
 		"num-slaves", "0", "num-other-sentinels", fmt.Sprint(max(0, len(v.members)-1)), "quorum", fmt.Sprint(len(v.topo.Voters)/2+1))
 }
 
-func (v *view) writeSentinels(s *session.Session, w *reply.Writer) {
-	others := slices.DeleteFunc(slices.Clone(v.members), func(m directory.Member) bool { return m.Number == v.me.Number })
-	w.Array(len(others))
-	for i := range others {
-		m, flags := &others[i], "sentinel"
+func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
+	peers := slices.DeleteFunc(slices.Clone(v.members), func(m directory.Member) bool { return m.Number == v.me.Number })
+	w.Array(len(peers))
+	for i := range peers {
+		m, flags := &peers[i], "sentinel"
 		if m.State == directory.Down {
 			flags = "s_down,sentinel,disconnected"
 		}
@@ -105,7 +105,7 @@ func (v *view) writeSentinels(s *session.Session, w *reply.Writer) {
 
 // writeInstance describes a member as Sentinel does a server. more has pairs of name and value.
 func writeInstance(s *session.Session, w *reply.Writer, m *directory.Member, name, flags string, more ...string) {
-	fields := append([]string{"name", name, "ip", hostOf(s, m), "port", strconv.Itoa(portOf(s, m)), "runid", m.ID, "flags", flags}, more...)
+	fields := append([]string{"name", name, "ip", advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)), "runid", m.ID, "flags", flags}, more...)
 	w.Map(len(fields) / 2)
-	writeTexts(w, fields...)
+	writeStrings(w, fields...)
 }

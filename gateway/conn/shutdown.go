@@ -43,15 +43,15 @@ func shutdown(s *session.Session, r *session.LocalCall) {
 	var o session.ShutdownOptions
 	for i := 1; i < len(r.Args); i++ {
 		switch {
-		case is(r, i, "nosave"):
+		case argIs(r, i, "nosave"):
 			o.NoSave = true
-		case is(r, i, "save"):
+		case argIs(r, i, "save"):
 			o.Save = true
-		case is(r, i, "now"):
+		case argIs(r, i, "now"):
 			o.Now = true
-		case is(r, i, "force"):
-			o.Force, o.Unsaved = true, true
-		case is(r, i, "abort"):
+		case argIs(r, i, "force"):
+			o.Force, o.IgnoreSaveError = true, true
+		case argIs(r, i, "abort"):
 			abort = true
 		default:
 			r.Out.Error(reply.ErrSyntax)
@@ -66,19 +66,19 @@ func shutdown(s *session.Session, r *session.LocalCall) {
 	case !o.NoSave && s.Server.Env.ScriptTracker.Busy():
 		r.Out.Error(s.Server.Env.ScriptTracker.BusyWith().BusyError())
 	default:
-		answer := s.Postpone()
-		s.Server.Shutdown.Begin(o, func(why reply.Error) {
-			answer(func(w *reply.Writer) { w.Error(why) })
+		respond := s.Postpone()
+		s.Server.Shutdown.Begin(o, func(reason reply.Error) {
+			respond(func(w *reply.Writer) { w.Error(reason) })
 		})
 	}
 }
 
 func abortShutdown(s *session.Session) {
-	answer := s.Postpone()
+	respond := s.Postpone()
 	go func() {
-		stays := s.Server.Shutdown.Abort()
-		answer(func(w *reply.Writer) {
-			if stays {
+		aborted := s.Server.Shutdown.Abort()
+		respond(func(w *reply.Writer) {
+			if aborted {
 				w.OK()
 			} else {
 				w.Error(errNoShutdown)

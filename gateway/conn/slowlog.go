@@ -98,17 +98,17 @@ var slowlogHelpLines = []string{
 	"    Removes all entries.",
 }
 
-func slowlogHelp(_ *session.Session, r *session.LocalCall) { help(r, slowlogHelpLines) }
+func slowlogHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, slowlogHelpLines) }
 
 const errSlowCount reply.Error = "ERR count should be greater than or equal to -1"
 
 // slowCount is how many entries GET shows unasked.
-const slowCount = 10
+const defaultSlowlogCount = 10
 
 func slowlogGet(s *session.Session, r *session.LocalCall) {
-	n := int64(slowCount)
+	n := int64(defaultSlowlogCount)
 	if len(r.Args) > 3 {
-		r.Out.Error(badSubcommand("SLOWLOG", r.Args[1]))
+		r.Out.Error(errBadSubcommand("SLOWLOG", r.Args[1]))
 		return
 	}
 	if len(r.Args) == 3 {
@@ -118,14 +118,14 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 			return
 		}
 	}
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its slow commands are not known"))
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its slow commands are not known"))
 			return
 		}
-		list := s.Server.Calls.Slow.Latest(n)
+		list := s.Server.Metrics.SlowLog.Latest(n)
 		for i := range a {
-			list = append(list, readSlow(a[i].Reply)...)
+			list = append(list, parseSlowlogEntries(a[i].Reply)...)
 		}
 		if len(a) > 0 {
 			slices.SortStableFunc(list, func(a, b session.SlowCommand) int { return cmp.Compare(b.Began+b.Took, a.Began+a.Took) })
@@ -135,12 +135,12 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 		}
 		r.Out.Array(len(list))
 		for i := range list {
-			writeSlow(r.Out, &list[i])
+			writeSlowlogEntry(r.Out, &list[i])
 		}
 	})
 }
 
-func writeSlow(w *reply.Writer, c *session.SlowCommand) {
+func writeSlowlogEntry(w *reply.Writer, c *session.SlowCommand) {
 	w.Array(6)
 	w.Int(int64(c.ID))
 	w.Int(c.Began / 1e6)
@@ -155,18 +155,18 @@ func writeSlow(w *reply.Writer, c *session.SlowCommand) {
 }
 
 // slowFields is how many values stand before the words of a command, see slowlogGetHere.
-const slowFields = 6
+const slowlogEntryFields = 6
 
 // slowlogGetHere answers with one array: of each entry its fields and then its words.
-func slowlogGetHere(srv *session.Server, args [][]byte, w *reply.Writer) {
-	n := int64(slowCount)
+func slowlogGetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	n := int64(defaultSlowlogCount)
 	if len(args) > 2 {
-		n = numberOf(args[2])
+		n = parseValidatedInt(args[2])
 	}
-	list := srv.Calls.Slow.Latest(n)
+	list := srv.Metrics.SlowLog.Latest(n)
 	values := 0
 	for i := range list {
-		values += slowFields + len(list[i].Args.Args())
+		values += slowlogEntryFields + len(list[i].Args.Args())
 	}
 	w.Array(values)
 	for i := range list {
@@ -183,49 +183,49 @@ func slowlogGetHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // readSlow reads another node's answer.
-func readSlow(response []byte) (list []session.SlowCommand) {
+func parseSlowlogEntries(response []byte) (list []session.SlowCommand) {
 	var values []reply.Value
 	reply.Elements(response, func(v reply.Value) { values = append(values, v) })
-	for len(values) >= slowFields {
+	for len(values) >= slowlogEntryFields {
 		c := session.SlowCommand{
 			ID: uint64(values[0].Int), Began: values[1].Int, Took: values[2].Int,
 			Client: string(values[4].Bulk), Name: string(values[5].Bulk),
 		}
-		args := values[slowFields:][:values[3].Int]
+		args := values[slowlogEntryFields:][:values[3].Int]
 		for i := range args {
 			c.Args = c.Args.Add(args[i].Bulk)
 		}
-		list, values = append(list, c), values[slowFields+len(args):]
+		list, values = append(list, c), values[slowlogEntryFields+len(args):]
 	}
 	return list
 }
 
 func slowlogLen(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its slow commands are not known"))
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its slow commands are not known"))
 			return
 		}
-		r.Out.Int(int64(s.Server.Calls.Slow.Len()) + a.Sum())
+		r.Out.Int(int64(s.Server.Metrics.SlowLog.Len()) + a.Sum())
 	})
 }
 
-func slowlogLenHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	w.Int(int64(srv.Calls.Slow.Len()))
+func slowlogLenForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	w.Int(int64(srv.Metrics.SlowLog.Len()))
 }
 
 func slowlogReset(s *session.Session, r *session.LocalCall) {
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		s.Server.Calls.Slow.Reset()
-		if silent := s.Server.Silent(a); silent != "" {
-			r.Out.Error(errSilent(silent, "its slow commands are still there"))
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		s.Server.Metrics.SlowLog.Reset()
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its slow commands are still there"))
 			return
 		}
 		r.Out.OK()
 	})
 }
 
-func slowlogResetHere(srv *session.Server, _ [][]byte, w *reply.Writer) {
-	srv.Calls.Slow.Reset()
+func slowlogResetForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	srv.Metrics.SlowLog.Reset()
 	w.OK()
 }

@@ -44,9 +44,9 @@ func troupeStats(s *session.Session, r *session.LocalCall) {
 		r.Out.Error("ERR figures are kept for each second, 10 seconds and 60 seconds: TROUPE FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]")
 		return
 	}
-	r.AskOthers(s, func(r *session.LocalCall, a session.Answers) {
-		own, err := json.Marshal(NodeStats(s.Server, r.Args))
-		all := []json.RawMessage{own}
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		local, err := json.Marshal(NodeStats(s.Server, r.Args))
+		all := []json.RawMessage{local}
 		a.Each(func(_ directory.MemberNumber, v reply.Value) {
 			if !v.IsError() {
 				all = append(all, v.Bulk)
@@ -97,8 +97,8 @@ func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
 		}
 	}
 	step, _ := num.ParseInt(args[2]) // 0 is no step
-	for i := range figures.Spans {
-		if figures.Spans[i].Step == step {
+	for i := range figures.Resolutions {
+		if figures.Resolutions[i].Step == step {
 			w.resolution = i
 			return w, ok
 		}
@@ -111,29 +111,29 @@ func NodeStats(srv *session.Server, args [][]byte) *figures.Node {
 	w, _ := parseStatsRequest(args)
 	d := srv.Env.Topology.Load()
 	n := &figures.Node{
-		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number, Console: int(srv.Ports.Console.Load()),
-		Processors: runtime.NumCPU(), Limit: ownLimit(srv), Machine: process.SystemBytes(), Waiting: srv.Stats.Blocked.Load(), Shards: []figures.Shard{},
-		Past: srv.Samples.History.Since(w.resolution, w.since),
+		Number: int(d.Self), At: time.Now().UnixMilli(), Started: srv.Started.UnixMilli(), Version: version.Number, ConsolePort: int(srv.Ports.Console.Load()),
+		Processors: runtime.NumCPU(), MemoryLimit: configuredMemoryLimit(srv), MachineMemory: process.SystemBytes(), BlockedClients: srv.Stats.Blocked.Load(), Shards: []figures.Shard{},
+		History: srv.Samples.History.Since(w.resolution, w.since),
 	}
 	if w.log {
-		n.Log = srv.Samples.Said.Since(w.since * 1000)
+		n.Log = srv.Samples.RecentLog.Since(w.since * 1000)
 	}
 	if srv.Loading() != "" { // it has neither shards nor a cluster yet
 		return n
 	}
-	saves := srv.Saves.Status()
-	n.Vitals, n.Jobs = vitals(srv, &saves), jobs(srv, &saves)
-	n.Hot, n.Vitals.Hot = srv.Calls.Hot.Between(w.since, w.until)
+	saves := srv.Saver.Status()
+	n.Vitals, n.Jobs = vitals(srv, &saves), backgroundJobs(srv, &saves)
+	n.HotKeys, n.Vitals.KeyTime = srv.Metrics.HotKeys.Between(w.since, w.until)
 	if w.names {
-		found := srv.Samples.Names.Survey(srv)
-		n.Names = &found
+		found := srv.Samples.Survey.Survey(srv)
+		n.KeySurvey = &found
 	}
 	if w.commands {
 		n.Commands = commandStats(srv)
 	}
 	for i, h := range srv.Env.Shards {
 		if d.IsLocal(i) {
-			n.Shards = append(n.Shards, figures.Shard{Shard: i, Keys: h.Engine.Keys.Load(), Bytes: h.Engine.Resident.Load(), Rate: int64(srv.Samples.Work.Of(i))})
+			n.Shards = append(n.Shards, figures.Shard{Shard: i, Keys: h.Engine.Keys.Load(), Bytes: h.Engine.Resident.Load(), Rate: int64(srv.Samples.ShardRates.Rate(i))})
 		}
 	}
 	return n
@@ -144,18 +144,18 @@ func vitals(srv *session.Server, saves *session.SaveStatus) figures.Vitals {
 	_, unsent := s.Buffers()
 	return figures.Vitals{
 		Import: srv.Importer.Stats(), TooFewReplicas: srv.TooFewReplicas(limits),
-		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, Unsent: unsent,
-		Evicts: limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
-		Disk:   float64(s.Disk.Load()) / 1000, DiskFull: saves.Log.Full, Sync: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
-		Panics: recoveredPanics(srv), Largest: s.Names.Largest(), Silence: srv.Config.Value("alert-silence"),
-		Memory:   memoryVitals(srv),
-		Unloaded: saves.Unloaded,
-		Ways:     figures.Ways{CertEnds: s.CertEnds.Load(), Unreached: unreached(srv)},
+		Trend: s.History.Trend(time.Now().Unix()), MaxClients: limits.MaxClients, MaxOutputBuffer: unsent,
+		Evicts:    limits.MaxMemory > 0 && strings.HasPrefix(srv.Config.Value("maxmemory-policy"), "allkeys"),
+		DiskUsage: float64(s.DiskUsage.Load()) / 1000, DiskFull: saves.Log.Full, SyncMillis: saves.Log.SyncDuration.Milliseconds(), SaveFailed: saves.Failed,
+		Panics: recoveredPanics(srv), LargestKey: s.Survey.Largest(), AlertSilence: srv.Config.Value("alert-silence"),
+		Memory:       memoryVitals(srv),
+		Unloaded:     saves.Unloaded,
+		Connectivity: figures.Connectivity{CertExpiry: s.CertExpiry.Load(), Unreachable: unreachablePeers(srv)},
 	}
 }
 
 // unreached returns figures.Ways.Unreached.
-func unreached(srv *session.Server) map[int]int64 {
+func unreachablePeers(srv *session.Server) map[int]int64 {
 	d, all := srv.Env.Topology.Load(), map[int]int64{}
 	for i := range d.Members {
 		if m := &d.Members[i]; m.Number != d.Self && m.State != directory.Down && srv.PeerNet != nil {
@@ -168,23 +168,23 @@ func unreached(srv *session.Server) map[int]int64 {
 }
 
 // jobs returns what the node is doing that takes long, except moves: the catalog knows of those.
-func jobs(srv *session.Server, saves *session.SaveStatus) (all []figures.Job) {
+func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (all []figures.Job) {
 	if c := replicationStats(srv); c.Unsent > 0 {
-		all = append(all, figures.Job{What: "Copy its shards", Why: "So that no key is lost with this node", Unit: "keys", Done: c.Sent, Left: c.Unsent})
+		all = append(all, figures.Job{Name: "Copy its shards", Reason: "So that no key is lost with this node", Unit: "keys", Done: c.Sent, Left: c.Unsent})
 	}
-	if m := srv.Importer.Stats(); m != nil && m.Copy != nil {
-		all = append(all, *m.Copy)
+	if m := srv.Importer.Stats(); m != nil && m.FullSync != nil {
+		all = append(all, *m.FullSync)
 	}
 	if !saves.Began.IsZero() {
-		all = append(all, figures.Job{What: "Save all keys", Why: "A save point is due, or somebody has asked for it", Unit: "keys", Done: saves.Done, Left: figures.OtherKeys})
+		all = append(all, figures.Job{Name: "Save all keys", Reason: "A save point is due, or somebody has asked for it", Unit: "keys", Done: saves.Done, Left: figures.RemainingKeys})
 	}
 	return all
 }
 
 func commandStats(srv *session.Server) (list []figures.Command) {
-	for _, c := range srv.Calls.List(srv.Table) {
-		took := c.Took.Classes()
-		list = append(list, figures.Command{Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Took: took.Pairs()})
+	for _, c := range srv.Metrics.List(srv.Table) {
+		took := c.Latency.Classes()
+		list = append(list, figures.Command{Name: strings.ReplaceAll(c.Info.FullName, "|", " "), Calls: c.Calls, Nanos: c.Nanos, Latency: took.Pairs()})
 	}
 	return list
 }
@@ -193,7 +193,7 @@ func commandStats(srv *session.Server) (list []figures.Command) {
 func memoryVitals(srv *session.Server) figures.MemoryVitals {
 	v := figures.MemoryVitals{
 		MaxMemory: srv.Limits.Load().MaxMemory, Policy: srv.Config.Value("maxmemory-policy"),
-		Container: srv.Memory.ContainerLimit, Resident: process.Look().resident,
+		Container: srv.Memory.ContainerLimit, Resident: process.Sample().resident,
 	}
 	d := srv.Env.Topology.Load()
 	for i, h := range srv.Env.Shards {
@@ -205,7 +205,7 @@ func memoryVitals(srv *session.Server) figures.MemoryVitals {
 }
 
 // ownLimit returns the lower of maxmemory and the container's limit in bytes, or 0 if the node has neither.
-func ownLimit(srv *session.Server) int64 {
+func configuredMemoryLimit(srv *session.Server) int64 {
 	limit, container := srv.Limits.Load().MaxMemory, srv.Memory.ContainerLimit
 	if limit == 0 || container == 0 {
 		return max(limit, container)
@@ -214,4 +214,6 @@ func ownLimit(srv *session.Server) int64 {
 }
 
 // MemoryLimit returns how many bytes the node may use in fact.
-func MemoryLimit(srv *session.Server) int64 { return cmp.Or(ownLimit(srv), process.SystemBytes()) }
+func MemoryLimit(srv *session.Server) int64 {
+	return cmp.Or(configuredMemoryLimit(srv), process.SystemBytes())
+}

@@ -33,7 +33,7 @@ func troupeAcknowledgeLoss(s *session.Session, r *session.LocalCall) {
 	case !inCluster:
 		r.Out.Error("ERR an isolated node records no losses of data")
 	default:
-		await(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
+		replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
 			return (*reply.Writer).OK, losses.AcknowledgeLoss(ctx, uint64(id))
 		})
 	}

@@ -42,12 +42,12 @@ func (p *Pool) Admit(sock net.Conn) *Conn {
 		c.host = a.IP.String()
 	}
 	for {
-		victim := p.add(c)
+		victim := p.tryAdd(c)
 		if victim == nil {
 			return c
 		}
 		if wait := p.grace - time.Since(victim.admitted); wait > 0 {
-			time.Sleep(min(wait, recheck))
+			time.Sleep(min(wait, recheckInterval))
 		} else {
 			victim.evict()
 		}
@@ -55,29 +55,29 @@ func (p *Pool) Admit(sock net.Conn) *Conn {
 }
 
 // recheck is how often Admit looks for a free place while all connections are within their grace period.
-const recheck = 5 * time.Millisecond
+const recheckInterval = 5 * time.Millisecond
 
 // add adds c and returns nil if there is room. Otherwise it returns the connection to evict.
-func (p *Pool) add(c *Conn) (victim *Conn) {
+func (p *Pool) tryAdd(c *Conn) (victim *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.conns) < p.size {
 		c.admitted = time.Now()
 		p.conns = append(p.conns, c)
-		p.count(c.host, 1)
+		p.adjustHostCount(c.host, 1)
 		return nil
 	}
-	most := 0
+	maxCount := 0
 	for _, other := range p.conns {
-		if n := p.byHost[other.host]; !other.protected && n > most {
-			victim, most = other, n
+		if n := p.byHost[other.host]; !other.protected && n > maxCount {
+			victim, maxCount = other, n
 		}
 	}
 	return victim
 }
 
-func (p *Pool) count(host string, change int) {
-	if p.byHost[host] += change; p.byHost[host] == 0 {
+func (p *Pool) adjustHostCount(host string, delta int) {
+	if p.byHost[host] += delta; p.byHost[host] == 0 {
 		delete(p.byHost, host)
 	}
 }
@@ -108,7 +108,7 @@ func (c *Conn) remove() bool {
 	p := c.pool
 	c.unprotect()
 	c.released = true
-	p.count(c.host, -1)
+	p.adjustHostCount(c.host, -1)
 	at := slices.Index(p.conns, c)
 	p.conns = slices.Delete(p.conns, at, at+1)
 	return true
@@ -131,7 +131,7 @@ func (c *Conn) Protect() bool {
 	}
 	c.protected = true
 	p.protected++
-	p.count(c.host, -1)
+	p.adjustHostCount(c.host, -1)
 	return true
 }
 
@@ -146,7 +146,7 @@ func (c *Conn) unprotect() {
 	if c.protected {
 		c.protected = false
 		c.pool.protected--
-		c.pool.count(c.host, 1)
+		c.pool.adjustHostCount(c.host, 1)
 	}
 }
 

@@ -19,10 +19,10 @@ import (
 
 const (
 	// alertEvery is how many seconds pass between looks. The nodes are asked a second before.
-	alertEvery = 5
+	alertIntervalSeconds = 5
 	// lasting is for how long something must be so that it is no passing moment. What clients are not answered for counts at once.
-	lasting     = 10 * time.Second
-	webhookWait = 5 * time.Second
+	alertDelay     = 10 * time.Second
+	webhookTimeout = 5 * time.Second
 )
 
 // alert is what a webhook gets, as JSON.
@@ -35,89 +35,89 @@ type alert struct {
 }
 
 // alerts remembers what was found.
-type alerts struct {
-	mu    sync.Mutex
-	since map[string]time.Time
-	told  map[string]health.Finding
+type alertState struct {
+	mu     sync.Mutex
+	since  map[string]time.Time
+	firing map[string]health.Finding
 }
 
 // idle tells whether nothing was found at the last look.
-func (a *alerts) idle() bool {
+func (a *alertState) idle() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.since) == 0
 }
 
 // raised returns the alerts that have begun, have not ended, and are not silenced.
-func (a *alerts) raised() []health.Finding {
+func (a *alertState) active() []health.Finding {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.DeleteFunc(slices.Collect(maps.Values(a.told)), func(f health.Finding) bool { return f.Level == health.Silenced })
+	return slices.DeleteFunc(slices.Collect(maps.Values(a.firing)), func(f health.Finding) bool { return f.Level == health.Silenced })
 }
 
 // see compares what is found with what was, and returns the news. Without raises no alert begins.
-func (a *alerts) see(found []health.Finding, now time.Time, raises bool) (news []alert) {
+func (a *alertState) update(found []health.Finding, now time.Time, mayRaise bool) (changes []alert) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.since == nil {
-		a.since, a.told = map[string]time.Time{}, map[string]health.Finding{}
+		a.since, a.firing = map[string]time.Time{}, map[string]health.Finding{}
 	}
-	there := map[string]bool{}
+	present := map[string]bool{}
 	for _, f := range found {
-		if _, told := a.told[f.Name]; told {
-			a.told[f.Name], there[f.Name] = f, true
+		if _, firing := a.firing[f.Name]; firing {
+			a.firing[f.Name], present[f.Name] = f, true
 			continue
 		}
-		if !raises || f.Level != health.Warn && f.Level != health.Bad {
+		if !mayRaise || f.Level != health.Warn && f.Level != health.Critical {
 			continue
 		}
-		there[f.Name] = true
+		present[f.Name] = true
 		if a.since[f.Name].IsZero() {
 			a.since[f.Name] = now
 		}
-		if f.Level == health.Bad || now.Sub(a.since[f.Name]) >= lasting {
-			a.told[f.Name] = f
-			news = append(news, alert{State: "begins", At: now.UnixMilli(), Finding: f})
+		if f.Level == health.Critical || now.Sub(a.since[f.Name]) >= alertDelay {
+			a.firing[f.Name] = f
+			changes = append(changes, alert{State: "begins", At: now.UnixMilli(), Finding: f})
 		}
 	}
 	for name := range a.since {
-		if there[name] {
+		if present[name] {
 			continue
 		}
 		delete(a.since, name)
-		if f, told := a.told[name]; told {
-			delete(a.told, name)
-			news = append(news, alert{State: "ended", At: now.UnixMilli(), Finding: f})
+		if f, firing := a.firing[name]; firing {
+			delete(a.firing, name)
+			changes = append(changes, alert{State: "ended", At: now.UnixMilli(), Finding: f})
 		}
 	}
-	return news
+	return changes
 }
 
 // tell writes news to the log and sends it to a webhook, if there is one.
-func tell(news []alert, cluster, webhook string, log *slog.Logger) {
-	for _, n := range news {
+func notifyAlerts(changes []alert, cluster, webhook string, log *slog.Logger) {
+	for _, n := range changes {
 		if n.Cluster = cluster; n.State == "ended" {
-			n.Text = cluster + ": this is over: " + n.Say
-			log.Warn("this is over: "+n.Say, "alert", n.Name)
+			n.Text = cluster + ": this is over: " + n.Summary
+			log.Warn("this is over: "+n.Summary, "alert", n.Name)
 		} else {
-			n.Text = cluster + ": " + n.Say + " " + n.Why
+			n.Text = cluster + ": " + n.Summary + " " + n.Detail
 			if n.Command != "" {
-				n.Text += " " + n.Does + ": `" + n.Command + "`"
+				n.Text += " " + n.ActionLabel + ": `" + n.Command + "`"
 			}
-			log.Warn(n.Say, "alert", n.Name, "why", n.Why, "cure", n.Command)
+			log.Warn(n.Summary, "alert", n.Name, "why", n.Detail, "cure", n.Command)
 		}
 		if webhook != "" {
-			go post(webhook, n, log)
+			go postWebhook(webhook, n, log)
 		}
 	}
 }
 
-func post(webhook string, n alert, log *slog.Logger) {
+func postWebhook(webhook string, n alert, log *slog.Logger) {
 	text, err := json.Marshal(n)
 	if err != nil {
 		return // there is nothing in it that JSON has no form for
 	}
-	client := http.Client{Timeout: webhookWait}
+	client := http.Client{Timeout: webhookTimeout}
 	r, err := client.Post(webhook, "application/json", bytes.NewReader(text))
 	if err == nil {
 		r.Body.Close()

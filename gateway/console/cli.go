@@ -14,16 +14,16 @@ const maxRunText = 8 << 20
 const truncatedNote = "\n(the rest is too large for the console; use redis-cli)"
 
 // asCli writes a reply as redis-cli shows it to a person.
-func asCli(v wire.Value) string {
+func formatCLI(v wire.Value) string {
 	var b strings.Builder
-	if writeCli(&b, &v, ""); b.Len() > maxRunText {
+	if writeCLI(&b, &v, ""); b.Len() > maxRunText {
 		return b.String()[:maxRunText] + truncatedNote
 	}
 	return b.String()
 }
 
 // writeCli appends v to b, and stops once b is longer than maxRunText.
-func writeCli(b *strings.Builder, v *wire.Value, indent string) {
+func writeCLI(b *strings.Builder, v *wire.Value, indent string) {
 	if v.Nil || len(v.Elems) == 0 {
 		b.WriteString(scalarText(v))
 		return
@@ -36,7 +36,7 @@ func writeCli(b *strings.Builder, v *wire.Value, indent string) {
 			b.WriteString(indent)
 		}
 		fmt.Fprintf(b, "%*d) ", width, i+1)
-		writeCli(b, &v.Elems[i], deeper)
+		writeCLI(b, &v.Elems[i], deeper)
 	}
 }
 

@@ -32,38 +32,38 @@ const DefaultPort = 9121
 
 // Limits of what the page's server takes.
 const (
-	headerWait = 5 * time.Second
-	maxRequest = 1 << 20          // bytes of a body
-	maxLogin   = 64 << 10         // bytes of a login's body, which anybody may send
-	maxRuns    = 8                // commands that run at the same time
-	readWait   = 10 * time.Second // for a whole request
-	writeWait  = 10 * time.Second // for a response, or for each second's view
+	headerTimeout = 5 * time.Second
+	maxRequest    = 1 << 20          // bytes of a body
+	maxLogin      = 64 << 10         // bytes of a login's body, which anybody may send
+	maxRuns       = 8                // commands that run at the same time
+	readTimeout   = 10 * time.Second // for a whole request
+	writeTimeout  = 10 * time.Second // for a response, or for each second's view
 	// evictionGrace lets a new connection send its request before a flood of others can evict it.
 	evictionGrace = 20 * time.Millisecond
-	idleWait      = time.Minute
+	idleTimeout   = time.Minute
 	maxHeaderSize = 16 << 10
 )
 
 // Config is what a console is started with.
 type Config struct {
-	Bind      string
-	Port      int  // 0: there is no page, only alerts
-	PortGiven bool // Port must be used; otherwise any free port is
-	MaxConns  int  // open connections, at least 2
-	Server    *session.Server
-	Secret    auth.Secret                            // signs login tokens; the zero value is random
-	Certs     *certs.Source                          // nil: the page is http, else https
-	Connect   func(netloop.Opener) (net.Conn, error) // to the node, as a client
-	Log       *slog.Logger
-	Dir       string                        // of the node's log, "": it has none
-	CertEnds  func() time.Time              // nil: the node has no certificate
-	Announce  func(channel, message string) // to this node's subscribers
+	Bind       string
+	Port       int  // 0: there is no page, only alerts
+	PortGiven  bool // Port must be used; otherwise any free port is
+	MaxConns   int  // open connections, at least 2
+	Server     *session.Server
+	Secret     auth.Secret                            // signs login tokens; the zero value is random
+	Certs      *certs.Source                          // nil: the page is http, else https
+	Connect    func(netloop.Opener) (net.Conn, error) // to the node, as a client
+	Log        *slog.Logger
+	Dir        string                        // of the node's log, "": it has none
+	CertExpiry func() time.Time              // nil: the node has no certificate
+	Publish    func(channel, message string) // to this node's subscribers
 }
 
 // Console is the running server of a node's page.
 type Console struct {
 	cfg     Config
-	at      *net.TCPAddr
+	addr    *net.TCPAddr
 	http    http.Server
 	watcher *watcher
 	cancel  context.CancelFunc
@@ -84,15 +84,15 @@ func Start(cfg Config) (*Console, error) {
 		c.Stop()
 		return nil, err
 	}
-	c.at = l.Addr().(*net.TCPAddr)
-	cfg.Server.Ports.Console.Store(int32(c.at.Port))
+	c.addr = l.Addr().(*net.TCPAddr)
+	cfg.Server.Ports.Console.Store(int32(c.addr.Port))
 	l = connlimit.New(cfg.MaxConns, evictionGrace).Listener(l)
 	if c.guard = (guard{cfg.Server, cfg.Certs, cfg.Secret}); cfg.Certs != nil {
 		l = tls.NewListener(l, &tls.Config{GetConfigForClient: c.guard.handshake})
 	}
 	c.http = http.Server{
-		Handler: c.routes(), ReadHeaderTimeout: headerWait, IdleTimeout: idleWait, MaxHeaderBytes: maxHeaderSize,
-		ReadTimeout: readWait, WriteTimeout: writeWait, ConnContext: withConn,
+		Handler: c.routes(), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderSize,
+		ReadTimeout: readTimeout, WriteTimeout: writeTimeout, ConnContext: withConn,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ErrorLog:    slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
@@ -117,7 +117,7 @@ func listen(cfg *Config) (net.Listener, error) {
 }
 
 // Addr returns where the page is, nil: there is none.
-func (c *Console) Addr() *net.TCPAddr { return c.at }
+func (c *Console) Addr() *net.TCPAddr { return c.addr }
 
 // Stop ends it, before what it looks at ends.
 func (c *Console) Stop() {
@@ -129,26 +129,26 @@ func (c *Console) Stop() {
 func (c *Console) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /ready", c.ready)
-	scrape := buffered(metrics.Handler(c.cfg.Server, c.watcher.alerts.raised))
+	mux.HandleFunc("GET /ready", c.handleReady)
+	scrape := buffered(metrics.Handler(c.cfg.Server, c.watcher.alerts.active))
 	mux.Handle("GET /metrics", scrape)
 	mux.Handle("GET /scrape", scrape) // where scrape jobs name a target, it is this node
-	mux.HandleFunc("POST /login", c.login)
-	mux.Handle("GET /live", c.guard.watchers(c.live))
-	mux.Handle("GET /view", c.guard.watchers(c.view))
-	mux.Handle("GET /past", c.guard.watchers(c.past))
-	mux.Handle("GET /commands", c.guard.watchers(c.commands))
-	mux.Handle("GET /log", c.guard.only(c.log))
-	mux.Handle("GET /names", c.guard.watchers(c.names))
-	mux.Handle("GET /hot", c.guard.watchers(c.hot))
-	mux.Handle("GET /settings", c.guard.watchers(func(w http.ResponseWriter, _ *http.Request) { answer(w, settings.Describe()) }))
-	mux.Handle("POST /run", c.guard.watchers(c.run))
-	mux.Handle("GET /", page())
-	return c.guard.outer(c.watcher.isPage, mux)
+	mux.HandleFunc("POST /login", c.handleLogin)
+	mux.Handle("GET /live", c.guard.requireViewer(c.handleLive))
+	mux.Handle("GET /view", c.guard.requireViewer(c.handleView))
+	mux.Handle("GET /past", c.guard.requireViewer(c.handleHistory))
+	mux.Handle("GET /commands", c.guard.requireViewer(c.handleCommands))
+	mux.Handle("GET /log", c.guard.requireFullAccess(c.handleLog))
+	mux.Handle("GET /names", c.guard.requireViewer(c.handleKeyPatterns))
+	mux.Handle("GET /hot", c.guard.requireViewer(c.handleHotKeys))
+	mux.Handle("GET /settings", c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, settings.Describe()) }))
+	mux.Handle("POST /run", c.guard.requireViewer(c.handleRun))
+	mux.Handle("GET /", staticHandler())
+	return c.guard.checkOrigin(c.watcher.isConsoleOrigin, mux)
 }
 
 // ready says whether clients can be sent to this node.
-func (c *Console) ready(w http.ResponseWriter, _ *http.Request) {
+func (c *Console) handleReady(w http.ResponseWriter, _ *http.Request) {
 	srv := c.cfg.Server
 	switch why := srv.Loading(); {
 	case why != "":
@@ -163,24 +163,24 @@ func (c *Console) ready(w http.ResponseWriter, _ *http.Request) {
 }
 
 // live sends a view each second, as server-sent events.
-func (c *Console) live(w http.ResponseWriter, r *http.Request) {
-	views, leave := c.watcher.watch()
-	defer leave()
-	if c.watcher.count() > c.cfg.MaxConns/4 { // so that open pages leave room for their other requests
+func (c *Console) handleLive(w http.ResponseWriter, r *http.Request) {
+	views, unsubscribe := c.watcher.subscribe()
+	defer unsubscribe()
+	if c.watcher.viewerCount() > c.cfg.MaxConns/4 { // so that open pages leave room for their other requests
 		http.Error(w, "too many pages are open on this node", http.StatusServiceUnavailable)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	to := http.NewResponseController(w)
-	c.watcher.askAll(time.Now())
-	for v := c.now(r); ; {
-		user := c.guard.loggedIn(r)
-		if user == nil || !c.guard.mayWatch(user) {
+	c.watcher.pollNodes(time.Now())
+	for v := c.currentView(r); ; {
+		user := c.guard.authenticate(r)
+		if user == nil || !c.guard.mayView(user) {
 			return
 		}
-		_ = to.SetWriteDeadline(time.Now().Add(writeWait))
-		if _, err := fmt.Fprintf(w, "data: %s\n\n", hideInView(user, v)); err != nil || to.Flush() != nil {
+		_ = to.SetWriteDeadline(time.Now().Add(writeTimeout))
+		if _, err := fmt.Fprintf(w, "data: %s\n\n", redactView(user, v)); err != nil || to.Flush() != nil {
 			return
 		}
 		select {
@@ -191,8 +191,8 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (c *Console) now(r *http.Request) []byte {
-	text, err := json.Marshal(c.watcher.look(r.Context()))
+func (c *Console) currentView(r *http.Request) []byte {
+	text, err := json.Marshal(c.watcher.currentView(r.Context()))
 	if err != nil {
 		return []byte("{}")
 	}
@@ -200,18 +200,18 @@ func (c *Console) now(r *http.Request) []byte {
 }
 
 // view is one view, for programs.
-func (c *Console) view(w http.ResponseWriter, r *http.Request) {
-	c.watcher.askAll(time.Now())
-	time.Sleep(viewWait)
+func (c *Console) handleView(w http.ResponseWriter, r *http.Request) {
+	c.watcher.pollNodes(time.Now())
+	time.Sleep(viewDelay)
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(hideInView(userOf(r), c.now(r))) // who asked may have gone
+	_, _ = w.Write(redactView(userOf(r), c.currentView(r))) // who asked may have gone
 }
 
 // viewWait is how long other nodes have to answer where one view is asked for.
-const viewWait = 50 * time.Millisecond
+const viewDelay = 50 * time.Millisecond
 
 // past sends what all nodes together have done: ?step=1, 10 or 60.
-func (c *Console) past(w http.ResponseWriter, r *http.Request) {
+func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 	step, err := strconv.ParseInt(r.URL.Query().Get("step"), 10, 64)
 	if err != nil || step != 1 && step != 10 && step != 60 {
 		http.Error(w, "step is 1, 10 or 60 seconds", http.StatusBadRequest)
@@ -220,19 +220,19 @@ func (c *Console) past(w http.ResponseWriter, r *http.Request) {
 	nodes := c.watcher.gather(r.Context(), step, 0)
 	all := figures.Series{Step: step}
 	for i := range nodes {
-		all.Add(&nodes[i].Past)
+		all.Add(&nodes[i].History)
 	}
-	answer(w, all)
+	writeJSON(w, all)
 }
 
 // answer sends JSON to somebody who may have gone.
-func answer(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(v)
 }
 
 // commands sends how often all nodes together have run each command, and how long that took.
-func (c *Console) commands(w http.ResponseWriter, r *http.Request) {
+func (c *Console) handleCommands(w http.ResponseWriter, r *http.Request) {
 	all := map[string]*figures.Command{}
 	nodes := c.watcher.gather(r.Context(), 1, time.Now().Unix(), "COMMANDS")
 	for i := range nodes {
@@ -244,59 +244,59 @@ func (c *Console) commands(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
-	answer(w, struct {
+	writeJSON(w, struct {
 		At       int64                       `json:"at"`
 		Commands map[string]*figures.Command `json:"commands"`
 	}{time.Now().UnixMilli(), all})
 }
 
 // hot sends the keys that took most time between two Unix times: ?from=…&to=…
-func (c *Console) hot(w http.ResponseWriter, r *http.Request) {
+func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 	from, errFrom := strconv.ParseInt(r.URL.Query().Get("from"), 10, 64)
 	to, errTo := strconv.ParseInt(r.URL.Query().Get("to"), 10, 64)
 	if errFrom != nil || errTo != nil {
 		http.Error(w, "from and to are Unix times in seconds", http.StatusBadRequest)
 		return
 	}
-	answer(w, readableKeys(userOf(r), health.Hot(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
+	writeJSON(w, readableKeys(userOf(r), health.HotKeys(c.watcher.gather(r.Context(), 60, from, "UNTIL", fmt.Sprint(to)))))
 }
 
 // names sends which names take the memory of all nodes, as far as that is known.
-func (c *Console) names(w http.ResponseWriter, r *http.Request) {
+func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	var all figures.Patterns
-	sum, whole := figures.Survey{At: math.MaxInt64}, true
+	sum, complete := figures.Survey{At: math.MaxInt64}, true
 	for _, n := range c.watcher.gather(r.Context(), 1, time.Now().Unix(), "NAMES") {
-		if n.Names == nil {
+		if n.KeySurvey == nil {
 			continue
 		}
-		sum.At, whole = min(sum.At, n.Names.At), whole && n.Names.At != 0
-		sum.Seen += n.Names.Seen
-		sum.Of += n.Names.Of
-		all.Merge(n.Names.Patterns)
-		for _, k := range n.Names.Largest {
+		sum.At, complete = min(sum.At, n.KeySurvey.At), complete && n.KeySurvey.At != 0
+		sum.Seen += n.KeySurvey.Seen
+		sum.Total += n.KeySurvey.Total
+		all.Merge(n.KeySurvey.Patterns)
+		for _, k := range n.KeySurvey.Largest {
 			sum.Largest.Add([]byte(k.Name), k.Bytes)
 		}
 	}
-	if !whole {
+	if !complete {
 		sum.At = 0
 	}
-	sum.Patterns = readable(userOf(r), all.List(), func(p figures.Pattern) string { return p.Name })
-	sum.Largest = readable(userOf(r), sum.Largest, func(k figures.Big) string { return k.Name })
-	answer(w, sum)
+	sum.Patterns = filterReadable(userOf(r), all.List(), func(p figures.Pattern) string { return p.Name })
+	sum.Largest = filterReadable(userOf(r), sum.Largest, func(k figures.KeySize) string { return k.Name })
+	writeJSON(w, sum)
 }
 
 // logDays is how far back the log is shown, in days.
 const logDays = 7
 
 // entry is a line of a node's log, or an event.
-type entry struct {
+type logEntry struct {
 	Node string `json:"node"` // "": of the whole cluster
-	figures.Line
+	figures.LogLine
 }
 
 // log sends what all nodes have said, and what has happened, the latest first.
-func (c *Console) log(w http.ResponseWriter, r *http.Request) {
-	list := []entry{}
+func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
+	list := []logEntry{}
 	d := c.cfg.Server.Env.Topology.Load()
 	for _, n := range c.watcher.gather(r.Context(), 60, time.Now().AddDate(0, 0, -logDays).Unix(), "LOG") {
 		name := strconv.Itoa(n.Number)
@@ -304,12 +304,12 @@ func (c *Console) log(w http.ResponseWriter, r *http.Request) {
 			name = m.Name
 		}
 		for _, line := range n.Log {
-			list = append(list, entry{name, line})
+			list = append(list, logEntry{name, line})
 		}
 	}
 	for _, e := range c.watcher.journal.All() {
-		list = append(list, entry{Line: figures.Line{At: e.At, Say: e.Say}})
+		list = append(list, logEntry{LogLine: figures.LogLine{At: e.At, Message: e.Message}})
 	}
-	slices.SortStableFunc(list, func(a, b entry) int { return cmp.Compare(b.At, a.At) })
-	answer(w, list)
+	slices.SortStableFunc(list, func(a, b logEntry) int { return cmp.Compare(b.At, a.At) })
+	writeJSON(w, list)
 }

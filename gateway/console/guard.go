@@ -37,7 +37,7 @@ func (g *guard) lacksCertificate(r *http.Request) bool {
 func verified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
 // open are the paths that need no login, from anywhere.
-var open = map[string]bool{"/metrics": true, "/scrape": true, "/health": true, "/ready": true}
+var publicPaths = map[string]bool{"/metrics": true, "/scrape": true, "/health": true, "/ready": true}
 
 func (g *guard) users() *acl.Users { return g.srv.Limits.Load().Users }
 
@@ -45,10 +45,10 @@ func (g *guard) users() *acl.Users { return g.srv.Limits.Load().Users }
 func trusted(r *http.Request) bool { return verified(r) || isLocal(r.RemoteAddr) && isLocal(r.Host) }
 
 // outer looks at where a request comes from, before anything else.
-func (g *guard) outer(known func(origin string) bool, next http.Handler) http.Handler {
+func (g *guard) checkOrigin(known func(origin string) bool, next http.Handler) http.Handler {
 	foreign := http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if open[r.URL.Path] {
+		if publicPaths[r.URL.Path] {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -89,7 +89,7 @@ func isLocal(address string) bool {
 }
 
 // isPage tells whether an origin is the page of another node of this cluster, also of one that has ended.
-func (w *watcher) isPage(origin string) bool {
+func (w *watcher) isConsoleOrigin(origin string) bool {
 	u, err := url.Parse(origin)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return false

@@ -17,16 +17,16 @@ import (
 // whoever may run them.
 
 // readable removes from a list the elements whose key the user may not read.
-func readable[S ~[]T, T any](u *acl.User, list S, key func(T) string) S {
+func filterReadable[S ~[]T, T any](u *acl.User, list S, key func(T) string) S {
 	return slices.DeleteFunc(list, func(v T) bool { return !u.MayRead([]byte(key(v))) })
 }
 
-func readableKeys(u *acl.User, list []figures.Key) []figures.Key {
-	return readable(u, list, func(k figures.Key) string { return k.Name })
+func readableKeys(u *acl.User, list []figures.HotKey) []figures.HotKey {
+	return filterReadable(u, list, func(k figures.HotKey) string { return k.Name })
 }
 
 // hideInView returns a view, as JSON, without the keys that the user may not read.
-func hideInView(u *acl.User, text []byte) []byte {
+func redactView(u *acl.User, text []byte) []byte {
 	if u.MayReadAll() {
 		return text
 	}
@@ -35,9 +35,9 @@ func hideInView(u *acl.User, text []byte) []byte {
 	v.Hot = readableKeys(u, v.Hot)
 	for i, f := range v.Findings {
 		if f.Key != "" && !u.MayRead([]byte(f.Key)) {
-			v.Findings[i] = health.Finding{Name: f.Name, Level: f.Level, Say: f.Say, Why: "It is a key that your user may not read."}
+			v.Findings[i] = health.Finding{Name: f.Name, Level: f.Level, Summary: f.Summary, Detail: "It is a key that your user may not read."}
 		} else if f.Name == "import" { // the problem may quote a key or a command of the source
-			v.Findings[i].Why = "The details are shown to users who may read all keys."
+			v.Findings[i].Detail = "The details are shown to users who may read all keys."
 		}
 	}
 	text, _ = json.Marshal(&v)
@@ -76,7 +76,7 @@ func mayReveal(u *acl.User, info *command.Info) bool {
 }
 
 // hideInReply removes the keys that the user may not read from the reply to a command.
-func hideInReply(u *acl.User, table *command.Table, args [][]byte, v *wire.Value) {
+func redactReply(u *acl.User, table *command.Table, args [][]byte, v *wire.Value) {
 	info, _ := table.Resolve(args)
 	if info == nil || u.MayReadAll() {
 		return
@@ -90,20 +90,20 @@ func hideInReply(u *acl.User, table *command.Table, args [][]byte, v *wire.Value
 	name := func(key wire.Value) string { return string(key.Text) }
 	switch info.FullName {
 	case "keys", "cluster|getkeysinslot":
-		v.Elems = readable(u, v.Elems, name)
+		v.Elems = filterReadable(u, v.Elems, name)
 	case "scan":
-		v.Elems[1].Elems = readable(u, v.Elems[1].Elems, name)
+		v.Elems[1].Elems = filterReadable(u, v.Elems[1].Elems, name)
 	case "slowlog|get":
 		const argsIndex = 3 // their place in an entry
-		v.Elems = slices.DeleteFunc(v.Elems, func(e wire.Value) bool { return !readsOwnKeys(u, table, e.Elems[argsIndex].Elems) })
+		v.Elems = slices.DeleteFunc(v.Elems, func(e wire.Value) bool { return !mayReadAllArgs(u, table, e.Elems[argsIndex].Elems) })
 	}
 }
 
 // readsOwnKeys tells whether a command of SLOWLOG has keys, and the user may read all that are shown.
-func readsOwnKeys(u *acl.User, table *command.Table, words []wire.Value) bool {
-	args := make([][]byte, len(words))
-	for i := range words {
-		args[i] = words[i].Text
+func mayReadAllArgs(u *acl.User, table *command.Table, elems []wire.Value) bool {
+	args := make([][]byte, len(elems))
+	for i := range elems {
+		args[i] = elems[i].Text
 	}
 	info, err := table.Resolve(args)
 	if err != "" || scripts[info.FullName] || info.Name == "sort" || info.Name == "sort_ro" {

@@ -15,14 +15,14 @@ func TestReplyTextIsLimited(t *testing.T) {
 	one := wire.Value{Kind: wire.Int, Text: []byte("1")}
 	array := func(elems ...wire.Value) wire.Value { return wire.Value{Kind: wire.Array, Elems: elems} }
 	want := "1) 1) (integer) 1\n   2) (empty array)\n2) (integer) 1"
-	if got := asCli(array(array(one, array()), one)); got != want {
+	if got := formatCLI(array(array(one, array()), one)); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	v := array(slices.Repeat([]wire.Value{one}, 100000)...)
 	for range 62 {
 		v = array(v)
 	}
-	if got := asCli(v); len(got) != maxRunText+len(truncatedNote) || !strings.HasSuffix(got, truncatedNote) {
+	if got := formatCLI(v); len(got) != maxRunText+len(truncatedNote) || !strings.HasSuffix(got, truncatedNote) {
 		t.Errorf("got %d bytes, want a text that is cut off at %d", len(got), maxRunText)
 	}
 }

@@ -20,7 +20,7 @@ import (
 var files embed.FS
 
 // page serves the files, which may load nothing but each other, and speak to the pages of other nodes.
-func page() http.Handler {
+func staticHandler() http.Handler {
 	dir, err := fs.Sub(files, "page")
 	if err != nil {
 		panic(err) // the folder is part of the program
@@ -29,7 +29,7 @@ func page() http.Handler {
 	if err != nil {
 		panic(err)
 	}
-	policy := "default-src 'none'; script-src 'self' 'sha256-" + importMap(string(index)) + "'; style-src 'self' 'unsafe-inline'; " +
+	policy := "default-src 'none'; script-src 'self' 'sha256-" + importMapHash(string(index)) + "'; style-src 'self' 'unsafe-inline'; " +
 		"connect-src http: https:; img-src 'self' data:; frame-ancestors 'none'; base-uri 'none'; form-action 'none'"
 	serve := http.FileServerFS(dir)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -67,7 +67,7 @@ var compressed = sync.OnceValue(func() map[string][]byte {
 })
 
 // importMap returns the hash by which the browser lets the only script inside the page pass: the map of its modules.
-func importMap(index string) string {
+func importMapHash(index string) string {
 	_, rest, _ := strings.Cut(index, `<script type="importmap">`)
 	text, _, _ := strings.Cut(rest, "</script>")
 	sum := sha256.Sum256([]byte(text))

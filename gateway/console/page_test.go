@@ -78,7 +78,7 @@ func TestTokens(t *testing.T) {
 		limits.Users = with(c.password)
 		g.srv.Limits.Store(&limits)
 		r.Header.Set("Authorization", "Bearer "+c.token)
-		if in := g.loggedIn(r) != nil; in != (name == "good") {
+		if in := g.authenticate(r) != nil; in != (name == "good") {
 			t.Errorf("%s: logged in: %v", name, in)
 		}
 	}
@@ -95,14 +95,14 @@ func TestAlerts(t *testing.T) {
 		got <- a
 	}))
 	defer hook.Close()
-	slow, down := health.Finding{Name: "slow", Level: health.Warn, Say: "Slow."}, health.Finding{Name: "down", Level: health.Bad, Say: "Down."}
-	var a alerts
+	slow, down := health.Finding{Name: "slow", Level: health.Warn, Summary: "Slow."}, health.Finding{Name: "down", Level: health.Critical, Summary: "Down."}
+	var a alertState
 	now := time.Now()
 	for i, step := range []struct {
 		found []health.Finding
 		want  string
 	}{
-		{[]health.Finding{{Name: "well", Level: health.Well}}, ""},
+		{[]health.Finding{{Name: "well", Level: health.OK}}, ""},
 		{[]health.Finding{slow}, ""},
 		{[]health.Finding{down, slow}, "begins down"},
 		{[]health.Finding{down, slow}, "begins slow"},
@@ -110,15 +110,15 @@ func TestAlerts(t *testing.T) {
 		{[]health.Finding{slow}, ""},
 		{nil, "ended slow"},
 	} {
-		news := a.see(step.found, now.Add(time.Duration(i)*lasting/2), true)
-		tell(news, "shop", hook.URL, slog.New(slog.DiscardHandler))
+		news := a.update(step.found, now.Add(time.Duration(i)*alertDelay/2), true)
+		notifyAlerts(news, "shop", hook.URL, slog.New(slog.DiscardHandler))
 		if step.want == "" {
 			if len(news) > 0 {
 				t.Fatalf("step %d: %+v", i, news)
 			}
 			continue
 		}
-		if a := <-got; a.State+" "+a.Name != step.want || a.Cluster != "shop" || a.Say == "" {
+		if a := <-got; a.State+" "+a.Name != step.want || a.Cluster != "shop" || a.Summary == "" {
 			t.Fatalf("step %d: got %+v, want %s", i, a, step.want)
 		}
 	}

@@ -19,33 +19,33 @@ import (
 
 const (
 	// fresh is up to which age a node's figures count as those of now.
-	fresh = 2500 * time.Millisecond
+	maxStatsAge = 2500 * time.Millisecond
 	// statusWait is how long the catalog's leader is waited for, which knows how far moves are.
-	statusWait = 300 * time.Millisecond
+	statusTimeout = 300 * time.Millisecond
 	// lookBack is how many seconds each node is asked for: an answer may be late.
-	lookBack = 4
+	lookbackSeconds = 4
 	// glances is how often in a second the watcher looks at what this node knows by itself.
-	glances = 5
+	ticksPerSecond = 5
 )
 
 // watcher asks all nodes how they are: each second as long as somebody watches, and now and then for alerts.
 type watcher struct {
-	cfg     *Config
-	srv     *session.Server
-	ask     *command.Info
-	journal health.Journal
-	alerts  alerts
-	done    chan struct{} // closed when run has ended
+	cfg          *Config
+	srv          *session.Server
+	statsCommand *command.Info
+	journal      health.Journal
+	alerts       alertState
+	done         chan struct{} // closed when run has ended
 
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
-	told    map[directory.MemberNumber]*told
-	asked   map[directory.MemberNumber]bool // those whose answers are awaited
-	work    progress
+	reports map[directory.MemberNumber]*statsReport
+	pending map[directory.MemberNumber]bool // those whose answers are awaited
+	tasks   taskTracker
 }
 
 // told is what a node said last.
-type told struct {
+type statsReport struct {
 	at          time.Time
 	node        *figures.Node
 	incarnation directory.IncarnationID
@@ -53,88 +53,88 @@ type told struct {
 
 func newWatcher(cfg *Config) *watcher {
 	return &watcher{
-		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), ask: cfg.Server.Table.ByFullName([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
-		told: map[directory.MemberNumber]*told{}, asked: map[directory.MemberNumber]bool{},
+		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), statsCommand: cfg.Server.Table.ByFullName([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
+		reports: map[directory.MemberNumber]*statsReport{}, pending: map[directory.MemberNumber]bool{},
 	}
 }
 
 // run looks until ctx ends. A view is sent each second, and at once when a node falls silent or the catalog changes.
 func (w *watcher) run(ctx context.Context) {
 	defer close(w.done)
-	t := time.NewTicker(time.Second / glances)
+	t := time.NewTicker(time.Second / ticksPerSecond)
 	defer t.Stop()
-	before, silent := w.srv.Env.Topology.Load(), 0
+	before, disconnected := w.srv.Env.Topology.Load(), 0
 	for n := 1; ; n++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		}
-		d, watched, wasSilent := w.srv.Env.Topology.Load(), w.count() > 0, silent
-		w.notice(before, d)
-		news := before.Epoch != d.Epoch
+		d, watched, wasDisconnected := w.srv.Env.Topology.Load(), w.viewerCount() > 0, disconnected
+		w.publishEvents(before, d)
+		changed := before.Epoch != d.Epoch
 		before = d
-		if n%glances == 0 && watched {
-			w.askAll(time.Now())
+		if n%ticksPerSecond == 0 && watched {
+			w.pollNodes(time.Now())
 		}
 		if watched {
-			if silent = len(w.cutOff()); n%glances == 1 || news || silent != wasSilent {
-				w.show(w.look(ctx))
+			if disconnected = len(w.disconnectedNodes()); n%ticksPerSecond == 1 || changed || disconnected != wasDisconnected {
+				w.broadcast(w.currentView(ctx))
 			}
 		}
 		if w.srv.Loading() == "" {
-			w.guard(ctx, d, n%(alertEvery*glances))
+			w.checkAlerts(ctx, d, n%(alertIntervalSeconds*ticksPerSecond))
 		}
 	}
 }
 
 // notice tells the journal, the log and subscribers what has happened between two states of the catalog.
-func (w *watcher) notice(before, d *directory.Topology) {
-	for _, e := range w.journal.Look(d, time.Now().UnixMilli()) {
-		if e.ForLoad() && d.Leader == d.Self {
-			w.cfg.Log.Warn(e.Say)
+func (w *watcher) publishEvents(before, d *directory.Topology) {
+	for _, e := range w.journal.Observe(d, time.Now().UnixMilli()) {
+		if e.IsLoadBalancing() && d.Leader == d.Self {
+			w.cfg.Log.Warn(e.Message)
 		}
 	}
 	for _, text := range w.srv.Importer.TakeEvents() {
-		w.journal.Record(health.Event{At: time.Now().UnixMilli(), Say: text, Short: "import"})
+		w.journal.Record(health.Event{At: time.Now().UnixMilli(), Message: text, Label: "import"})
 	}
-	for _, m := range health.Sentinel(before, d) {
-		w.cfg.Announce(m.Channel, m.Text)
+	for _, m := range health.SentinelEvents(before, d) {
+		w.cfg.Publish(m.Channel, m.Text)
 	}
 }
 
 // guard does what is due for alerts at a glance. The leader raises them, and so does a node that has lost touch with it.
 // Whoever has raised one tells of its end.
-func (w *watcher) guard(ctx context.Context, d *directory.Topology, glance int) {
-	if glance == 0 {
+func (w *watcher) checkAlerts(ctx context.Context, d *directory.Topology, tick int) {
+	if tick == 0 {
 		w.probe()
 	}
-	switch raises := d.Leader == d.Self || len(d.Members) < 2 || w.srv.Fenced(); {
-	case !raises && w.alerts.idle():
-	case glance == 0:
-		w.askAll(time.Now())
-	case glance == glances:
-		tell(w.alerts.see(w.look(ctx).Findings, time.Now(), raises), d.ClusterName, w.srv.Config.Value("alert-webhook"), w.cfg.Log)
+	switch mayRaise := d.Leader == d.Self || len(d.Members) < 2 || w.srv.Fenced(); {
+	case !mayRaise && w.alerts.idle():
+	case tick == 0:
+		w.pollNodes(time.Now())
+	case tick == ticksPerSecond:
+		notifyAlerts(w.alerts.update(w.currentView(ctx).Findings, time.Now(), mayRaise), d.ClusterName, w.srv.Config.Value("alert-webhook"), w.cfg.Log)
 	}
 }
 
 // probe finds out what only the file system knows.
 func (w *watcher) probe() {
 	if w.cfg.Dir != "" {
-		w.srv.Samples.Disk.Store(int64(1000 * figures.DiskUsed(w.cfg.Dir)))
+		w.srv.Samples.DiskUsage.Store(int64(1000 * figures.DiskUsed(w.cfg.Dir)))
 	}
-	if w.cfg.CertEnds != nil {
-		w.srv.Samples.CertEnds.Store(w.cfg.CertEnds().UnixMilli())
+	if w.cfg.CertExpiry != nil {
+		w.srv.Samples.CertExpiry.Store(w.cfg.CertExpiry().UnixMilli())
 	}
 }
 
 // cutOff returns the nodes whose processes have answered once, and to which there is no stream now. That is known at
 // once when a process is killed, seconds before gossip says so.
-func (w *watcher) cutOff() (nodes []directory.MemberNumber) {
+func (w *watcher) disconnectedNodes() (nodes []directory.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	d := w.srv.Env.Topology.Load()
-	for n, t := range w.told {
+	for n, t := range w.reports {
 		if m := d.Member(n); m != nil && n != d.Self && m.IncarnationID == t.incarnation && !w.srv.PeerNet.Reachable(n) {
 			nodes = append(nodes, n)
 		}
@@ -148,28 +148,28 @@ func (w *watcher) statsArgs(step, since int64) [][]byte {
 }
 
 // askAll asks each node that does not owe an answer.
-func (w *watcher) askAll(now time.Time) {
-	args := w.statsArgs(1, now.Unix()-lookBack)
-	w.take(conn.NodeStats(w.srv, args))
-	for _, n := range w.srv.Others() {
+func (w *watcher) pollNodes(now time.Time) {
+	args := w.statsArgs(1, now.Unix()-lookbackSeconds)
+	w.storeReport(conn.NodeStats(w.srv, args))
+	for _, n := range w.srv.Peers() {
 		w.mu.Lock()
-		asked := w.asked[n]
-		w.asked[n] = true
+		pending := w.pending[n]
+		w.pending[n] = true
 		w.mu.Unlock()
-		if asked {
+		if pending {
 			continue
 		}
-		w.srv.Ask([]directory.MemberNumber{n}, w.ask, args, nil, func(a session.Answers) {
-			eachNode(a, w.take)
+		w.srv.Query([]directory.MemberNumber{n}, w.statsCommand, args, nil, func(a session.PeerReplies) {
+			eachNode(a, w.storeReport)
 			w.mu.Lock()
-			delete(w.asked, n)
+			delete(w.pending, n)
 			w.mu.Unlock()
 		})
 	}
 }
 
 // eachNode calls f with what each node has answered. A node that answers with an error is left out.
-func eachNode(a session.Answers, f func(*figures.Node)) {
+func eachNode(a session.PeerReplies, f func(*figures.Node)) {
 	a.Each(func(_ directory.MemberNumber, v reply.Value) {
 		n := &figures.Node{}
 		if !v.IsError() && json.Unmarshal(v.Bulk, n) == nil {
@@ -179,33 +179,33 @@ func eachNode(a session.Answers, f func(*figures.Node)) {
 }
 
 // take keeps what a node has told.
-func (w *watcher) take(f *figures.Node) {
+func (w *watcher) storeReport(f *figures.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := &told{at: time.Now(), node: f}
+	next := &statsReport{at: time.Now(), node: f}
 	if m := w.srv.Env.Topology.Load().Member(directory.MemberNumber(f.Number)); m != nil && w.srv.Loading() == "" {
 		next.incarnation = m.IncarnationID
 	}
-	w.told[directory.MemberNumber(f.Number)] = next
+	w.reports[directory.MemberNumber(f.Number)] = next
 }
 
 // look puts together what is known now.
-func (w *watcher) look(ctx context.Context) *view {
+func (w *watcher) currentView(ctx context.Context) *view {
 	now := time.Now()
 	st := w.status(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.compose(st, now)
+	return w.buildView(st, now)
 }
 
 // status returns what the catalog says. What only its leader knows is missing if that does not answer at once.
 func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 	if c := w.srv.Recoverer(); c != nil {
-		ctx, cancel := context.WithTimeout(ctx, statusWait)
+		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
 		if st, err := c.Status(ctx); err == nil {
-			cut := w.cutOff()
-			st.Judge(st.Quorum, func(n directory.MemberNumber) bool { return slices.Contains(cut, n) })
+			cut := w.disconnectedNodes()
+			st.ApplyLocalView(st.Quorum, func(n directory.MemberNumber) bool { return slices.Contains(cut, n) })
 			return st
 		}
 	}
@@ -222,15 +222,15 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 
 // gather asks all nodes, and waits for them. One that does not answer in time is missing.
 func (w *watcher) gather(ctx context.Context, step, since int64, more ...string) []figures.Node {
-	ctx, cancel := context.WithTimeout(ctx, writeWait/2)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout/2)
 	defer cancel()
 	args := w.statsArgs(step, since)
 	for _, word := range more {
 		args = append(args, []byte(word))
 	}
 	all := []figures.Node{*conn.NodeStats(w.srv, args)}
-	responses := make(chan session.Answers, 1)
-	w.srv.Ask(w.srv.Others(), w.ask, args, nil, func(a session.Answers) { responses <- a })
+	responses := make(chan session.PeerReplies, 1)
+	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(a session.PeerReplies) { responses <- a })
 	select {
 	case a := <-responses:
 		eachNode(a, func(f *figures.Node) { all = append(all, *f) })
@@ -240,14 +240,14 @@ func (w *watcher) gather(ctx context.Context, step, since int64, more ...string)
 }
 
 // count returns how many watch.
-func (w *watcher) count() int {
+func (w *watcher) viewerCount() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.viewers)
 }
 
 // show sends a view to all who watch. Who has not read the last one gets only this.
-func (w *watcher) show(v *view) {
+func (w *watcher) broadcast(v *view) {
 	text, err := json.Marshal(v)
 	if err != nil {
 		return // there is nothing in a view that JSON has no form for
@@ -264,7 +264,7 @@ func (w *watcher) show(v *view) {
 }
 
 // watch returns a channel that gets views as JSON, until leave is called.
-func (w *watcher) watch() (views chan []byte, leave func()) {
+func (w *watcher) subscribe() (views chan []byte, unsubscribe func()) {
 	views = make(chan []byte, 1)
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -16,7 +16,7 @@ const (
 	// stallAfter is for how long a job may make no progress before somebody should look.
 	stallAfter = time.Minute
 	// forgetAfter is after what time without a look a job of the same name is taken for another one.
-	forgetAfter = 3 * alertEvery * time.Second
+	taskExpiry = 3 * alertIntervalSeconds * time.Second
 )
 
 // jobsOf returns what the cluster is doing that takes long.
@@ -29,10 +29,10 @@ func jobsOf(st *session.ClusterStatus, nodes []figures.Node) []figures.Job {
 	}
 	for i := range nodes {
 		for _, j := range nodes[i].Jobs {
-			if j.Left == figures.OtherKeys {
+			if j.Left == figures.RemainingKeys {
 				j.Left = max(0, keys-j.Done)
 			}
-			j.What = health.NameOf(st, directory.MemberNumber(nodes[i].Number)) + ": " + j.What
+			j.Name = health.NameOf(st, directory.MemberNumber(nodes[i].Number)) + ": " + j.Name
 			all = append(all, j)
 		}
 	}
@@ -43,12 +43,12 @@ func jobsOf(st *session.ClusterStatus, nodes []figures.Node) []figures.Job {
 // have not begun count, too.
 func movesOf(st *session.ClusterStatus) (all []figures.Job) {
 	add := func(why string, from directory.MemberNumber, done, left int64) {
-		reason := health.Reason(why)
-		job := figures.Job{What: "Move shards", Why: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
+		reason := health.MoveReason(why)
+		job := figures.Job{Name: "Move shards", Reason: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
 		if why == "evacuate" {
-			job.What, job.Why = "Drain "+health.NameOf(st, from), "It leaves the cluster, so the others take its shards"
+			job.Name, job.Reason = "Drain "+health.NameOf(st, from), "It leaves the cluster, so the others take its shards"
 		}
-		at := slices.IndexFunc(all, func(j figures.Job) bool { return j.What == job.What && j.Why == job.Why })
+		at := slices.IndexFunc(all, func(j figures.Job) bool { return j.Name == job.Name && j.Reason == job.Reason })
 		if at < 0 {
 			at, all = len(all), append(all, job)
 		}
@@ -58,64 +58,64 @@ func movesOf(st *session.ClusterStatus) (all []figures.Job) {
 	for i := range st.Moves {
 		m := &st.Moves[i]
 		if m.KeysLeft == session.Unknown {
-			add(m.Why, m.From, 0, st.Shards[m.Shard].Keys)
+			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		} else {
-			add(m.Why, m.From, m.KeysSent, m.KeysLeft)
+			add(m.Reason, m.From, m.KeysSent, m.KeysLeft)
 		}
 	}
 	for _, m := range st.Planned {
 		// Moves for load wait until that has lasted, so they may never come.
-		if (m.Why == "evacuate" || m.Why == "even") && m.Shard < len(st.Shards) && st.Shards[m.Shard].To == 0 {
-			add(m.Why, m.From, 0, st.Shards[m.Shard].Keys)
+		if (m.Reason == "evacuate" || m.Reason == "even") && m.Shard < len(st.Shards) && st.Shards[m.Shard].To == 0 {
+			add(m.Reason, m.From, 0, st.Shards[m.Shard].Keys)
 		}
 	}
 	return all
 }
 
 // progress remembers how far jobs were, to tell how long they will take.
-type progress struct {
-	jobs   map[string]*course
-	looked time.Time
+type taskTracker struct {
+	jobs    map[string]*taskProgress
+	updated time.Time
 }
 
 // course is what was seen of one job.
-type course struct {
-	began, moved time.Time // when it was seen first, and when it had changed last
-	first, left  int64     // what was left at these times
-	all          int64
+type taskProgress struct {
+	began, changed    time.Time // when it was seen first, and when it had changed last
+	initialLeft, left int64     // what was left at these times
+	total             int64
 }
 
 // look returns how far jobs are, and names one that has stalled.
-func (p *progress) look(jobs []figures.Job, now time.Time) (all []work, stalled string) {
+func (p *taskTracker) update(jobs []figures.Job, now time.Time) (all []task, stalled string) {
 	before := p.jobs
-	if now.Sub(p.looked) > forgetAfter {
+	if now.Sub(p.updated) > taskExpiry {
 		before = nil
 	}
-	p.jobs, p.looked, all = map[string]*course{}, now, []work{}
+	p.jobs, p.updated, all = map[string]*taskProgress{}, now, []task{}
 	for _, j := range jobs {
-		c := before[j.What+j.Why]
+		c := before[j.Name+j.Reason]
 		if c == nil {
-			c = &course{began: now, moved: now, first: j.Left, left: j.Left}
+			c = &taskProgress{began: now, changed: now, initialLeft: j.Left, left: j.Left}
 		}
-		p.jobs[j.What+j.Why] = c
-		if c.all = max(c.all, j.Done+j.Left); j.Left != c.left {
-			c.moved, c.left = now, j.Left
+		p.jobs[j.Name+j.Reason] = c
+		if c.total = max(c.total, j.Done+j.Left); j.Left != c.left {
+			c.changed, c.left = now, j.Left
 		}
-		if now.Sub(c.moved) > stallAfter {
-			stalled = j.What
+		if now.Sub(c.changed) > stallAfter {
+			stalled = j.Name
 		}
-		all = append(all, c.work(&j, now))
+		all = append(all, c.task(&j, now))
 	}
 	return all, stalled
 }
 
-func (c *course) work(j *figures.Job, now time.Time) work {
-	done := c.all - c.left
-	w := work{What: j.What, Why: j.Why, Left: -1, Part: float64(done) / float64(max(c.all, 1)),
-		Says: fmt.Sprintf("%s of %s %s", health.Exact(done), health.Exact(c.all), j.Unit)}
-	if c.left < c.first && now.After(c.began) {
-		rate := float64(c.first-c.left) / now.Sub(c.began).Seconds()
-		w.Left, w.Says = float64(c.left)/rate, fmt.Sprintf("%s, %s a second", w.Says, health.Exact(int64(rate)))
+func (c *taskProgress) task(j *figures.Job, now time.Time) task {
+	done := c.total - c.left
+	w := task{Name: j.Name, Reason: j.Reason, SecondsLeft: -1, Fraction: float64(done) / float64(max(c.total, 1)),
+		Progress: fmt.Sprintf("%s of %s %s", health.FormatCount(done), health.FormatCount(c.total), j.Unit)}
+	if c.left < c.initialLeft && now.After(c.began) {
+		rate := float64(c.initialLeft-c.left) / now.Sub(c.began).Seconds()
+		w.SecondsLeft, w.Progress = float64(c.left)/rate, fmt.Sprintf("%s, %s a second", w.Progress, health.FormatCount(int64(rate)))
 	}
 	return w
 }

@@ -10,18 +10,18 @@ import (
 
 // TestDrainHasOneBar: the shards of a node leave one after the other, and the time left is that of all of them.
 func TestDrainHasOneBar(t *testing.T) {
-	var p progress
+	var p taskTracker
 	began := time.Now()
-	look := func(second int, sent int64) ([]work, string) { // of four shards with 1,000 keys each
+	look := func(second int, sent int64) ([]task, string) { // of four shards with 1,000 keys each
 		st, moving := session.StatusOf(directory.SingleNode(directory.EvenSlots(4))), int(sent/1000)
-		st.Moves = []session.MoveStatus{{Shard: moving, From: 1, Why: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000}}
+		st.Moves = []session.MoveStatus{{Shard: moving, From: 1, Reason: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000}}
 		for i := moving + 1; i < 4; i++ {
-			st.Shards[i].Keys, st.Planned = 1000, append(st.Planned, session.PlannedMove{Shard: i, From: 1, Why: "evacuate"})
+			st.Shards[i].Keys, st.Planned = 1000, append(st.Planned, session.PlannedMove{Shard: i, From: 1, Reason: "evacuate"})
 		}
-		return p.look(jobsOf(st, nil), began.Add(time.Duration(second)*time.Second))
+		return p.update(jobsOf(st, nil), began.Add(time.Duration(second)*time.Second))
 	}
 	look(0, 0)
-	if w, _ := look(10, 2000); len(w) != 1 || w[0].Part != 0.5 || w[0].Left != 10 || w[0].Says != "2,000 of 4,000 keys, 200 a second" {
+	if w, _ := look(10, 2000); len(w) != 1 || w[0].Fraction != 0.5 || w[0].SecondsLeft != 10 || w[0].Progress != "2,000 of 4,000 keys, 200 a second" {
 		t.Errorf("half way: %+v", w)
 	}
 	for second := 15; second < 90; second += 5 {

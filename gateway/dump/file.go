@@ -87,7 +87,7 @@ func (f *File) Unloaded(current Lineage) (found []Stored) {
 		if err != nil && n > 0 {
 			break
 		}
-		if err == nil && (n == 0 || s.own) && !s.obsolete(current) {
+		if err == nil && (n == 0 || s.fromTroupe) && !s.obsolete(current) {
 			found = append(found, s)
 		}
 	}
@@ -98,7 +98,7 @@ func (f *File) Unloaded(current Lineage) (found []Stored) {
 func (f *File) target(current Lineage) (string, error) {
 	for n := range maxNames {
 		switch s, err := f.inspect(f.path(n)); {
-		case errors.Is(err, fs.ErrNotExist), err == nil && (n == 0 || s.own) && s.obsolete(current):
+		case errors.Is(err, fs.ErrNotExist), err == nil && (n == 0 || s.fromTroupe) && s.obsolete(current):
 			return f.path(n), nil
 		case err != nil:
 			return "", err
@@ -154,13 +154,13 @@ func (f *File) RemoveAbandoned() (err error) {
 }
 
 // Redis's files can be read by all users of the machine, as far as the process's mask lets them.
-const mode = 0o644
+const fileMode = 0o644
 
 // writeBuffer is about how many bytes are written at once.
 const writeBuffer = 256 << 10
 
 func writeAndSync(f *os.File, write func(io.Writer) error) error {
-	if err := f.Chmod(mode); err != nil {
+	if err := f.Chmod(fileMode); err != nil {
 		return err
 	}
 	buffer := bufio.NewWriterSize(f, writeBuffer)

@@ -21,7 +21,7 @@ import (
 // ErrChanged: the file has changed while it was read.
 var ErrChanged = errors.New("it has changed meanwhile")
 
-var errTwice = errors.New("a key is there twice")
+var errDuplicateKey = errors.New("a key is there twice")
 
 // Content is what was read of a file.
 type Content struct {
@@ -51,7 +51,7 @@ func (f *File) ReadFile(ctx context.Context, shards int, cfg *engine.Config, pro
 	if err != nil {
 		return nil, err
 	}
-	c, err := Read(&meter{Reader: in, ctx: ctx, of: was.Size(), tell: progress}, shards, cfg)
+	c, err := Read(&progressReader{Reader: in, ctx: ctx, total: was.Size(), report: progress}, shards, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -65,20 +65,20 @@ func (f *File) ReadFile(ctx context.Context, shards int, cfg *engine.Config, pro
 }
 
 // meter ends the reading with its context, and tells how far it is.
-type meter struct {
+type progressReader struct {
 	io.Reader
-	ctx      context.Context
-	read, of int64
-	tell     func(read, of int64)
+	ctx         context.Context
+	read, total int64
+	report      func(read, of int64)
 }
 
-func (m *meter) Read(b []byte) (int, error) {
+func (m *progressReader) Read(b []byte) (int, error) {
 	if err := m.ctx.Err(); err != nil {
 		return 0, err
 	}
 	n, err := m.Reader.Read(b)
-	if m.read += int64(n); m.tell != nil {
-		m.tell(m.read, m.of)
+	if m.read += int64(n); m.report != nil {
+		m.report(m.read, m.total)
 	}
 	return n, err
 }
@@ -86,15 +86,15 @@ func (m *meter) Read(b []byte) (int, error) {
 // Read reads an RDB file, for a cluster with so many shards.
 func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 	now := time.Now().UnixMilli()
-	f, slots := newFiller(shards, cfg, now), directory.EvenSlots(shards)
-	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: f.take})
-	keys, fillErr := f.finish()
+	f, slots := newLoader(shards, cfg, now), directory.EvenSlots(shards)
+	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: f.enqueue})
+	keys, loadErr := f.finish()
 	c := &Content{Summary: sum, Shards: f.data}
 	if err == nil {
-		err = fillErr
+		err = loadErr
 	}
 	if err == nil && keys != sum.Keys {
-		err = fmt.Errorf("%w: %d keys, %d of them different", errTwice, sum.Keys, keys)
+		err = fmt.Errorf("%w: %d keys, %d of them different", errDuplicateKey, sum.Keys, keys)
 	}
 	if err != nil {
 		c.Close()
@@ -107,12 +107,12 @@ func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 const maxBatches = 16
 
 // filler carries out operations on the keyspaces, on several goroutines. Each shard belongs to one of them.
-type filler struct {
-	data    []*keyspace.Keyspace
-	imports []*keyspace.Import
-	queues  []chan batch
-	spare   chan []byte // memory for operations
-	done    sync.WaitGroup
+type loader struct {
+	data        []*keyspace.Keyspace
+	imports     []*keyspace.Import
+	queues      []chan batch
+	freeBuffers chan []byte // memory for operations
+	done        sync.WaitGroup
 
 	mu  sync.Mutex
 	err error
@@ -123,11 +123,11 @@ type batch struct {
 	ops   []byte
 }
 
-func newFiller(shards int, cfg *engine.Config, now int64) *filler {
-	f := &filler{
+func newLoader(shards int, cfg *engine.Config, now int64) *loader {
+	f := &loader{
 		data: make([]*keyspace.Keyspace, shards), imports: make([]*keyspace.Import, shards),
-		queues: make([]chan batch, min(shards, runtime.NumCPU())),
-		spare:  make(chan []byte, 2*shards),
+		queues:      make([]chan batch, min(shards, runtime.NumCPU())),
+		freeBuffers: make(chan []byte, 2*shards),
 	}
 	makers := shard.Makers()
 	for i := range f.data {
@@ -145,7 +145,7 @@ func newFiller(shards int, cfg *engine.Config, now int64) *filler {
 }
 
 // work carries out what comes through a queue. After an error it only empties that.
-func (f *filler) work(queue chan batch) {
+func (f *loader) work(queue chan batch) {
 	var err error
 	for b := range queue {
 		if err == nil {
@@ -154,13 +154,13 @@ func (f *filler) work(queue chan batch) {
 			}
 		}
 		select {
-		case f.spare <- b.ops[:0]:
+		case f.freeBuffers <- b.ops[:0]:
 		default:
 		}
 	}
 }
 
-func (f *filler) fail(err error) {
+func (f *loader) fail(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err == nil {
@@ -168,24 +168,24 @@ func (f *filler) fail(err error) {
 	}
 }
 
-func (f *filler) failed() error {
+func (f *loader) firstError() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.err
 }
 
 // take takes operations for a shard.
-func (f *filler) take(shard int, ops []byte) (next []byte, err error) {
+func (f *loader) enqueue(shard int, ops []byte) (next []byte, err error) {
 	f.queues[shard%len(f.queues)] <- batch{shard, ops}
 	select {
-	case next = <-f.spare:
+	case next = <-f.freeBuffers:
 	default:
 	}
-	return next, f.failed()
+	return next, f.firstError()
 }
 
 // finish waits for the end of the work, and returns how many keys there are.
-func (f *filler) finish() (keys int, err error) {
+func (f *loader) finish() (keys int, err error) {
 	for _, q := range f.queues {
 		close(q)
 	}

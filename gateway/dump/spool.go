@@ -19,13 +19,13 @@ import (
 type Spool struct {
 	file *os.File
 
-	mu     sync.Mutex
-	size   int64
-	pieces [][]piece // by shard
+	mu      sync.Mutex
+	size    int64
+	extents [][]extent // by shard
 }
 
-type piece struct {
-	at     int64
+type extent struct {
+	offset int64
 	length int
 }
 
@@ -52,20 +52,20 @@ func NewSpool(dir string, shards int) (*Spool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Spool{file: f, pieces: make([][]piece, shards)}, nil
+	return &Spool{file: f, extents: make([][]extent, shards)}, nil
 }
 
 // Add adds operations of a shard. Any goroutine may call it.
 func (s *Spool) Add(index int, ops []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if index >= len(s.pieces) {
+	if index >= len(s.extents) {
 		return fmt.Errorf("there is no shard %d", index)
 	}
 	if _, err := s.file.WriteAt(ops, s.size); err != nil {
 		return err
 	}
-	s.pieces[index] = append(s.pieces[index], piece{s.size, len(ops)})
+	s.extents[index] = append(s.extents[index], extent{s.size, len(ops)})
 	s.size += int64(len(ops))
 	return nil
 }
@@ -79,15 +79,15 @@ func (s *Spool) Size() int64 {
 
 // With calls f with the keys of a shard, after the last Add. They are valid during the call. Their time stands at 0, so that
 // none has expired.
-func (s *Spool) With(ctx context.Context, index int, f func(*keyspace.Keyspace) error) error {
-	first, count := directory.SlotRange(index, len(s.pieces))
+func (s *Spool) WithShard(ctx context.Context, index int, f func(*keyspace.Keyspace) error) error {
+	first, count := directory.SlotRange(index, len(s.extents))
 	ks := keyspace.New(first, count, rand.Uint64())
 	defer ks.Close()
 	m := keyspace.NewImport(ks, shard.Makers())
 	var ops []byte
-	for _, p := range s.pieces[index] {
+	for _, p := range s.extents[index] {
 		ops = slices.Grow(ops[:0], p.length)[:p.length]
-		if _, err := s.file.ReadAt(ops, p.at); err != nil {
+		if _, err := s.file.ReadAt(ops, p.offset); err != nil {
 			return err
 		}
 		if err := cmp.Or(m.Apply(ops), context.Cause(ctx)); err != nil {

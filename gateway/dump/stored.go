@@ -18,10 +18,10 @@ type Stored struct {
 	Path     string
 	Modified time.Time
 
-	stamp   string
-	lineage Lineage // nil if the file cannot be read
-	own     bool    // a Troupe node has saved it
-	empty   bool    // it is a valid RDB file without keys and functions
+	stamp      string
+	lineage    Lineage // nil if the file cannot be read
+	fromTroupe bool    // a Troupe node has saved it
+	empty      bool    // it is a valid RDB file without keys and functions
 }
 
 // stamp tells a file from other files, and from what it is after a change.
@@ -62,7 +62,7 @@ func describe(path string, info fs.FileInfo) Stored {
 	})
 	s.empty = err == nil && summary.Keys+len(summary.Libraries) == 0
 	s.lineage = ParseLineage(summary.Properties[lineageProperty])
-	if s.own = s.lineage != nil; !s.own {
+	if s.fromTroupe = s.lineage != nil; !s.fromTroupe {
 		sum := sha256.Sum256(fmt.Appendf(append(header, checksum...), "%d", info.Size()))
 		s.lineage = Lineage{{Run: fmt.Sprintf("%x", sum[:8])}}
 	}
@@ -72,5 +72,5 @@ func describe(path string, info fs.FileInfo) Stored {
 // obsolete reports whether the file can be replaced by data with the given lineage without losing anything. An empty
 // file of the same lineage is not obsolete if it is newer, because it records that the keys were deleted.
 func (s *Stored) obsolete(current Lineage) bool {
-	return current.Supersedes(s.lineage) || s.empty && s.own && !current.related(s.lineage)
+	return current.Supersedes(s.lineage) || s.empty && s.fromTroupe && !current.related(s.lineage)
 }

@@ -14,18 +14,18 @@ import (
 const (
 	// scanBatch is how many keys are looked up at a time, and maxPiece about how many bytes are written at once.
 	scanBatch = 128
-	maxPiece  = 64 << 10
+	maxChunk  = 64 << 10
 )
 
 // Writer writes the keys of keyspaces to an RDB file.
 type Writer struct {
 	file    *rdb.Writer
 	encoder rdb.Encoder
-	piece   []byte
+	chunk   []byte
 	refs    []data.Ref
 	keys    int
 	// Rest, if not nil, is called after each piece.
-	Rest func()
+	AfterChunk func()
 }
 
 // NewWriter begins a file with what Redis says of itself, and its version.
@@ -67,7 +67,7 @@ func (w *Writer) Add(ctx context.Context, ks *keyspace.Keyspace) error {
 			w.refs = w.refs[:0]
 			pos = ks.Scan(db, pos, scanBatch, func(r data.Ref) { w.refs = append(w.refs, r) })
 			for _, r := range w.refs {
-				if err := w.key(ks, r); err != nil {
+				if err := w.writeKey(ks, r); err != nil {
 					return err
 				}
 			}
@@ -79,26 +79,26 @@ func (w *Writer) Add(ctx context.Context, ks *keyspace.Keyspace) error {
 	return nil
 }
 
-func (w *Writer) key(ks *keyspace.Keyspace, r data.Ref) error {
+func (w *Writer) writeKey(ks *keyspace.Keyspace, r data.Ref) error {
 	var rest *rdb.Cursor
-	w.piece, rest = w.encoder.Begin(w.piece, ks, r)
+	w.chunk, rest = w.encoder.Begin(w.chunk, ks, r)
 	w.keys++
-	for more := rest != nil; more || len(w.piece) >= maxPiece; {
+	for more := rest != nil; more || len(w.chunk) >= maxChunk; {
 		if err := w.flush(); err != nil {
 			return err
 		}
 		if more {
-			w.piece, more = w.encoder.More(w.piece, rest, maxPiece)
+			w.chunk, more = w.encoder.More(w.chunk, rest, maxChunk)
 		}
 	}
 	return nil
 }
 
 func (w *Writer) flush() error {
-	_, err := w.file.Write(w.piece)
-	w.piece = w.piece[:0]
-	if w.Rest != nil {
-		w.Rest()
+	_, err := w.file.Write(w.chunk)
+	w.chunk = w.chunk[:0]
+	if w.AfterChunk != nil {
+		w.AfterChunk()
 	}
 	return err
 }

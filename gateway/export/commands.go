@@ -68,7 +68,7 @@ const (
 	errNoMaster reply.Error = "NOMASTERLINK Can't SYNC while not connected with my master"
 )
 
-func of(s *session.Session) *Exporter { return s.Server.Downstreams.(*Exporter) }
+func exporterOf(s *session.Session) *Exporter { return s.Server.Downstreams.(*Exporter) }
 
 // psync is PSYNC and SYNC. The connection gets no replies from then on.
 func psync(s *session.Session, r *session.LocalCall) {
@@ -77,16 +77,16 @@ func psync(s *session.Session, r *session.LocalCall) {
 		id = string(r.Args[1])
 		next, ok = num.ParseInt(r.Args[2])
 	}
-	switch link, master := s.LinkCopy(), s.Server.Limits.Load().Master; {
+	switch link, master := s.LinkCopy(), s.Server.Limits.Load().Upstream; {
 	case link.Role != session.RoleClient:
 	case !ok:
 		r.Out.Error(reply.ErrNotInteger)
 	case len(r.Args) > 3 && engine.IsKeyword(r.Args[3], "FAILOVER"):
 		r.Out.Error(s.Server.Suggest(errFailover))
-	case master != nil && master.StateAt(s.Server) != session.MasterUp:
+	case master != nil && master.EffectiveState(s.Server) != session.UpstreamUp:
 		r.Out.Error(errNoMaster)
 	default:
-		to, resumes := of(s).admit(s, acks, id, next-1)
+		to, resumes := exporterOf(s).register(s, acks, id, next-1)
 		switch {
 		case resumes:
 			r.Out.Simple("CONTINUE")
@@ -95,9 +95,9 @@ func psync(s *session.Session, r *session.LocalCall) {
 		case acks:
 			r.Out.Simple("FULLRESYNC " + to.stream.id + " 0")
 		}
-		s.Replies.Keep()
+		s.Replies.ProtectOutput()
 		s.Replies.Mode = session.ReplyOff
-		of(s).spawn(func() { to.serve(resumes, next-1) })
+		exporterOf(s).spawn(func() { to.serve(resumes, next-1) })
 	}
 }
 
@@ -110,7 +110,7 @@ func replconf(s *session.Session, r *session.LocalCall) {
 	for pair := range slices.Chunk(r.Args[1:], 2) {
 		switch {
 		case engine.IsKeyword(pair[0], "ACK"): // has no reply
-			of(s).acknowledge(s, pair[1])
+			exporterOf(s).acknowledge(s, pair[1])
 			return
 		case engine.IsKeyword(pair[0], "GETACK"): // neither
 			return
@@ -165,7 +165,7 @@ func (x *Exporter) acknowledge(s *session.Session, text []byte) {
 	r := x.followers[s.ID]
 	x.mu.Unlock()
 	if offset, ok := num.ParseInt(text); ok && r != nil && r.stream != nil {
-		r.heard.Store(time.Now().UnixMilli())
+		r.lastAck.Store(time.Now().UnixMilli())
 		r.stream.acknowledge(offset, true)
 	}
 }

@@ -58,7 +58,7 @@ func (x *Exporter) spawn(f func()) (ok bool) {
 }
 
 // attached returns the replicas that follow a stream, the oldest first.
-func (x *Exporter) attached() (all []*follower) {
+func (x *Exporter) streamingFollowers() (all []*follower) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(x.followers)) {
@@ -71,7 +71,7 @@ func (x *Exporter) attached() (all []*follower) {
 
 // Status implements session.Replicas.
 func (x *Exporter) Status() (all []session.DownstreamStatus, counts session.SyncCounts) {
-	for _, r := range x.attached() {
+	for _, r := range x.streamingFollowers() {
 		all = append(all, r.status())
 	}
 	x.mu.Lock()
@@ -94,15 +94,15 @@ func (x *Exporter) BufferedBytes() (n int64) {
 
 // Acknowledged implements session.Replicas.
 func (x *Exporter) Acknowledged() (count func() int) {
-	var asked []func() bool
-	for _, r := range x.attached() {
+	var checks []func() bool
+	for _, r := range x.streamingFollowers() {
 		if r.acks {
-			asked = append(asked, r.stream.requestAck())
+			checks = append(checks, r.stream.requestAck())
 		}
 	}
 	return func() (n int) {
-		for _, has := range asked {
-			if has() {
+		for _, acked := range checks {
+			if acked() {
 				n++
 			}
 		}

@@ -24,9 +24,9 @@ const (
 	// below netloop.SoftOutput, so that the replica's acknowledgements are read.
 	sendChunk = 256 << 10
 	// fullSocket is the pause while it has more.
-	fullSocket = time.Millisecond
+	drainPollInterval = time.Millisecond
 	// keepAlive is how often a replica hears a newline while its snapshot is made.
-	keepAlive = time.Second
+	keepAliveInterval = time.Second
 )
 
 // The states of a replica, as INFO names them.
@@ -48,17 +48,17 @@ type follower struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	state   atomic.Value // a string
-	heard   atomic.Int64 // when it has acknowledged last, or its state has changed, Unix milliseconds
+	lastAck atomic.Int64 // when it has acknowledged last, or its state has changed, Unix milliseconds
 }
 
 // admit makes a session a replica's. It resumes the stream with this ID at an offset, if that is possible.
-func (x *Exporter) admit(s *session.Session, acks bool, id string, offset int64) (r *follower, resumes bool) {
+func (x *Exporter) register(s *session.Session, acks bool, id string, offset int64) (r *follower, resumes bool) {
 	r = &follower{x: x, session: s, link: s.LinkCopy(), acks: acks}
-	r.enter(stateWaiting)
+	r.setState(stateWaiting)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if st := x.streams[id]; st != nil && !r.link.RDBOnly {
-		_, _, resumes = st.from(offset)
+		_, _, resumes = st.readFrom(offset)
 	}
 	switch {
 	case resumes:
@@ -75,14 +75,14 @@ func (x *Exporter) admit(s *session.Session, acks bool, id string, offset int64)
 		r.stream.attach(r)
 	}
 	x.followers[s.ID] = r
-	r.link.Role, r.link.Closed = session.RoleDownstream, func() { r.cancel(errAway) }
+	r.link.Role, r.link.Closed = session.RoleDownstream, func() { r.cancel(errDisconnected) }
 	s.Link = &r.link
 	return r, resumes
 }
 
-func (r *follower) enter(state string) {
+func (r *follower) setState(state string) {
 	r.state.Store(state)
-	r.heard.Store(time.Now().UnixMilli())
+	r.lastAck.Store(time.Now().UnixMilli())
 }
 
 // serve sends the replica a snapshot, unless it resumes at an offset, and then its stream. It closes the connection in the end.
@@ -101,7 +101,7 @@ func (r *follower) serve(resumes bool, offset int64) {
 			st.cancel(err)
 		}
 	}
-	if err != nil && !errors.Is(err, errAway) && r.x.ctx.Err() == nil {
+	if err != nil && !errors.Is(err, errDisconnected) && r.x.ctx.Err() == nil {
 		r.x.log.Warn("the link to a replica ends; it will synchronize again", "replica", r.session.Conn.Remote, "why", err)
 	}
 	r.cancel(err)
@@ -114,15 +114,15 @@ func (r *follower) serve(resumes bool, offset int64) {
 // sendSnapshot sends an RDB file. Its length comes first, so it is written to the disk before.
 func (r *follower) sendSnapshot() error {
 	var file *os.File
-	made := make(chan error)
+	done := make(chan error)
 	go func() {
 		var err error
 		if file, err = dump.TempFile(r.x.srv.Config.Value("dir")); err == nil {
 			err = r.writeSnapshot(file)
 		}
-		made <- err
+		done <- err
 	}()
-	err := r.await(made)
+	err := r.waitWithKeepAlive(done)
 	defer file.Close()
 	if err != nil {
 		_, _ = fmt.Fprintf(r, "-ERR no snapshot could be made: %v\r\n", err) // the connection ends in any case
@@ -132,7 +132,7 @@ func (r *follower) sendSnapshot() error {
 	if err != nil {
 		return err
 	}
-	r.enter(stateSending)
+	r.setState(stateSending)
 	all := io.MultiReader(strings.NewReader(fmt.Sprintf("$%d\r\n", size)), io.NewSectionReader(file, 0, size))
 	if _, err = io.Copy(r, all); err != nil {
 		return err
@@ -141,12 +141,12 @@ func (r *follower) sendSnapshot() error {
 }
 
 // await keeps the connection alive until there is a result.
-func (r *follower) await(result <-chan error) error {
+func (r *follower) waitWithKeepAlive(result <-chan error) error {
 	for {
 		select {
 		case err := <-result:
 			return err
-		case <-time.After(keepAlive):
+		case <-time.After(keepAliveInterval):
 			if _, err := r.Write([]byte{'\n'}); err != nil {
 				r.cancel(err)
 			}
@@ -171,14 +171,14 @@ func (r *follower) writeSnapshot(file io.Writer) (err error) {
 	}
 	defer snap.Close()
 	if from != nil {
-		r.x.spawn(func() { r.x.run(r.stream, from, snap.LibrariesVersion) })
+		r.x.spawn(func() { r.x.runStream(r.stream, from, snap.LibrariesVersion) })
 	}
 	_, err = snap.WriteRDB(r.ctx, file, snapshot.WriteOptions{NoKeys: r.link.NoKeys})
 	return err
 }
 
 // run fills a stream until it ends. Meanwhile PSYNC finds it.
-func (x *Exporter) run(s *stream, from *snapshot.Sources, functions uint64) {
+func (x *Exporter) runStream(s *stream, from *snapshot.Sources, functions uint64) {
 	x.mu.Lock()
 	x.streams[s.id] = s
 	x.mu.Unlock()
@@ -191,18 +191,18 @@ func (x *Exporter) run(s *stream, from *snapshot.Sources, functions uint64) {
 
 // follow sends the stream from an offset on.
 func (r *follower) follow(offset int64) error {
-	r.enter(stateOnline)
+	r.setState(stateOnline)
 	for {
-		b, grown, ok := r.stream.from(offset)
+		b, grown, ok := r.stream.readFrom(offset)
 		if !ok {
-			return cmp.Or(context.Cause(r.ctx), errAway)
+			return cmp.Or(context.Cause(r.ctx), errDisconnected)
 		}
 		if _, err := r.Write(b); err != nil {
 			return err
 		}
 		if offset += int64(len(b)); !r.acks {
 			r.stream.acknowledge(offset, false)
-		} else if r.silent() {
+		} else if r.timedOut() {
 			return errTimeout
 		}
 		select {
@@ -214,8 +214,8 @@ func (r *follower) follow(offset int64) error {
 }
 
 // silent tells whether nothing has come from the replica for repl-timeout. It sends newlines while it loads its snapshot.
-func (r *follower) silent() bool {
-	last := max(r.session.Info().Seen, r.heard.Load())
+func (r *follower) timedOut() bool {
+	last := max(r.session.Info().LastActive, r.lastAck.Load())
 	return time.Since(time.UnixMilli(last)) > r.x.srv.Limits.Load().Timeout
 }
 
@@ -230,7 +230,7 @@ func (r *follower) Write(b []byte) (n int, err error) {
 		c.Post(func() {
 			c.BorrowBuffer()
 			c.W.Raw(own)
-			r.session.Replies.Keep()
+			r.session.Replies.ProtectOutput()
 			c.Flush()
 			close(taken)
 		})
@@ -245,9 +245,9 @@ func (r *follower) Write(b []byte) (n int, err error) {
 }
 
 // drain waits until the connection has at most so many bytes unsent.
-func (r *follower) drain(most int64) error {
-	for began := time.Now(); r.session.Conn.Unsent() > most && r.ctx.Err() == nil; time.Sleep(fullSocket) {
-		if time.Since(began) > r.x.srv.Limits.Load().Timeout && r.silent() {
+func (r *follower) drain(limit int64) error {
+	for began := time.Now(); r.session.Conn.Unsent() > limit && r.ctx.Err() == nil; time.Sleep(drainPollInterval) {
+		if time.Since(began) > r.x.srv.Limits.Load().Timeout && r.timedOut() {
 			return errTimeout
 		}
 	}
@@ -261,6 +261,6 @@ func (r *follower) status() session.DownstreamStatus {
 	defer s.mu.Unlock()
 	return session.DownstreamStatus{
 		Host: cmp.Or(r.link.Host, host), Port: r.link.Port, State: r.state.Load().(string), ID: s.id,
-		Acked: s.acked, Offset: s.acked + int64(len(s.backlog)), Lag: time.Since(time.UnixMilli(r.heard.Load())),
+		Acked: s.acked, Offset: s.acked + int64(len(s.backlog)), Lag: time.Since(time.UnixMilli(r.lastAck.Load())),
 	}
 }

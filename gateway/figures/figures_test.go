@@ -16,20 +16,20 @@ import (
 func TestRows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(1000, int64(20*time.Second)).Draw(t, "d"))
-		row := RowOf(d)
+		bucket := BucketOf(d)
 		// Counts are in whole microseconds.
-		if low := d.Truncate(time.Microsecond); low >= Until(row) || row > 0 && d+time.Microsecond < Until(row-1) {
-			t.Fatalf("%v is in class %d, which ends at %v", d, row, Until(row))
+		if low := d.Truncate(time.Microsecond); low >= BucketUpperBound(bucket) || bucket > 0 && d+time.Microsecond < BucketUpperBound(bucket-1) {
+			t.Fatalf("%v is in class %d, which ends at %v", d, bucket, BucketUpperBound(bucket))
 		}
 	})
 }
 
 func TestPercentile(t *testing.T) {
-	var took Took
+	var took Histogram
 	if took.Percentile(0.5) != 0 {
 		t.Error("no commands took some time")
 	}
-	took[RowOf(100*time.Microsecond)], took[RowOf(50*time.Millisecond)] = 98, 2
+	took[BucketOf(100*time.Microsecond)], took[BucketOf(50*time.Millisecond)] = 98, 2
 	if p := took.Percentile(0.5); p < 70*time.Microsecond || p > 140*time.Microsecond {
 		t.Errorf("half of the commands took %v at most, and not about 100µs", p)
 	}
@@ -48,21 +48,21 @@ func TestHistory(t *testing.T) {
 			if second++; rapid.IntRange(0, 200).Draw(t, "gap") == 0 {
 				second += int64(rapid.IntRange(1, 900).Draw(t, "of"))
 			}
-			m := Moment{Values: Values{Commands: float32(second % 100)}}
+			m := Sample{Values: Values{Commands: float32(second % 100)}}
 			model[second] = m.Values[Commands]
 			h.Add(second, &m)
 		}
 		s := h.Since(0, 0)
-		if last := s.From + int64(len(s.Moments)) - 1; last != second || int64(len(s.Moments)) > Spans[0].Moments {
-			t.Fatalf("%d moments end at %d, and not at %d", len(s.Moments), last, second)
+		if last := s.From + int64(len(s.Samples)) - 1; last != second || int64(len(s.Samples)) > Resolutions[0].Moments {
+			t.Fatalf("%d moments end at %d, and not at %d", len(s.Samples), last, second)
 		}
-		for i := range s.Moments {
-			if at := s.From + int64(i); s.Moments[i].Values[Commands] != model[at] {
-				t.Fatalf("at %d there were %v, and not %v", at, s.Moments[i].Values[Commands], model[at])
+		for i := range s.Samples {
+			if at := s.From + int64(i); s.Samples[i].Values[Commands] != model[at] {
+				t.Fatalf("at %d there were %v, and not %v", at, s.Samples[i].Values[Commands], model[at])
 			}
 		}
-		if since := h.Since(0, second-3); len(since.Moments) > 4 || since.From < second-3 {
-			t.Fatalf("since %d there are %d moments from %d on", second-3, len(since.Moments), since.From)
+		if since := h.Since(0, second-3); len(since.Samples) > 4 || since.From < second-3 {
+			t.Fatalf("since %d there are %d moments from %d on", second-3, len(since.Samples), since.From)
 		}
 	})
 }
@@ -72,7 +72,7 @@ func TestSeriesAdd(t *testing.T) {
 	at := func(from int64, values ...float32) Series {
 		s := Series{Step: 10, From: from}
 		for _, v := range values {
-			s.Moments = append(s.Moments, Moment{Values: Values{Out: v}})
+			s.Samples = append(s.Samples, Sample{Values: Values{BytesOut: v}})
 		}
 		return s
 	}
@@ -104,8 +104,8 @@ func TestTop(t *testing.T) {
 			loop.Add([]byte(name), 1000, 1)
 		}
 		node.Merge(&loop)
-		few := node.Few()
-		if k := few.List(1); len(k) != 1 || k[0].Name != "hot" || k[0].Part < 0.15 || k[0].Part > 0.27 {
+		few := node.Significant()
+		if k := few.List(1); len(k) != 1 || k[0].Name != "hot" || k[0].Fraction < 0.15 || k[0].Fraction > 0.27 {
 			t.Fatalf("after %d seconds: %+v", second+1, k)
 		}
 	}
@@ -153,8 +153,8 @@ func BenchmarkTop(b *testing.B) {
 }
 
 func TestSeriesJSON(t *testing.T) {
-	s := Series{Step: 1, From: 7, Moments: make([]Moment, 3)}
-	s.Moments[1].Values[CPU], s.Moments[2].Took[5] = 1.25, 9
+	s := Series{Step: 1, From: 7, Samples: make([]Sample, 3)}
+	s.Samples[1].Values[CPU], s.Samples[2].Latency[5] = 1.25, 9
 	text, err := json.Marshal(s)
 	if err != nil {
 		t.Fatal(err)
@@ -171,23 +171,23 @@ func TestTrend(t *testing.T) {
 	now := int64(0)
 	until := func(end int64) Trend {
 		for ; now < end; now += 10 {
-			var m Moment
+			var m Sample
 			m.Values[Commands], m.Values[Memory] = 100, float32(now)
 			if now%86400 >= 43200 {
 				m.Values[Commands] = 5000
 			}
-			m.Took[RowOf(time.Millisecond)] = 100
+			m.Latency[BucketOf(time.Millisecond)] = 100
 			h.Add(now+9, &m)
 		}
 		return h.Trend(now)
 	}
-	if got := until(300); got.Usual != nil || got.Growth != 0 {
+	if got := until(300); got.Baseline != nil || got.Growth != 0 {
 		t.Errorf("after five minutes: %+v", got)
 	}
-	if got := until(43200 + 240); got.Usual.Daily || got.Usual.Commands != (Range{100, 100}) || got.Growth < 0.9 || got.Growth > 1.1 {
-		t.Errorf("on the first day: %+v, %+v", got, got.Usual)
+	if got := until(43200 + 240); got.Baseline.Daily || got.Baseline.Commands != (Range{100, 100}) || got.Growth < 0.9 || got.Growth > 1.1 {
+		t.Errorf("on the first day: %+v, %+v", got, got.Baseline)
 	}
-	if u := until(86400 + 43200 + 240).Usual; !u.Daily || u.Commands != (Range{100, 5000}) || u.P99[1] < 0.7 || u.P99[1] > 1.5 {
+	if u := until(86400 + 43200 + 240).Baseline; !u.Daily || u.Commands != (Range{100, 5000}) || u.P99[1] < 0.7 || u.P99[1] > 1.5 {
 		t.Errorf("on the second day: %+v", u)
 	}
 }

@@ -12,21 +12,21 @@ type seriesJSON struct {
 	// Values has a list for each measure, with a value for each moment.
 	Values map[string][]float32 `json:"values"`
 	// Took has for each moment pairs: a class of durations (its index, see Until), and how many commands were in it.
-	Took [][]uint32 `json:"took"`
+	Latency [][]uint32 `json:"took"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (s Series) MarshalJSON() ([]byte, error) {
-	out := seriesJSON{Step: s.Step, From: s.From, Values: map[string][]float32{}, Took: make([][]uint32, len(s.Moments))}
-	for v, name := range Names {
-		list := make([]float32, len(s.Moments))
-		for i := range s.Moments {
-			list[i] = round(s.Moments[i].Values[v])
+	out := seriesJSON{Step: s.Step, From: s.From, Values: map[string][]float32{}, Latency: make([][]uint32, len(s.Samples))}
+	for v, name := range MetricNames {
+		list := make([]float32, len(s.Samples))
+		for i := range s.Samples {
+			list[i] = round(s.Samples[i].Values[v])
 		}
 		out.Values[name] = list
 	}
-	for i := range s.Moments {
-		out.Took[i] = s.Moments[i].Took.Pairs()
+	for i := range s.Samples {
+		out.Latency[i] = s.Samples[i].Latency.Pairs()
 	}
 	return json.Marshal(out)
 }
@@ -37,16 +37,16 @@ func (s *Series) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &in); err != nil {
 		return err
 	}
-	*s = Series{Step: max(in.Step, 1), From: in.From, Moments: make([]Moment, len(in.Took))}
-	for v, name := range Names {
+	*s = Series{Step: max(in.Step, 1), From: in.From, Samples: make([]Sample, len(in.Latency))}
+	for v, name := range MetricNames {
 		for i, value := range in.Values[name] {
-			if i < len(s.Moments) {
-				s.Moments[i].Values[v] = value
+			if i < len(s.Samples) {
+				s.Samples[i].Values[v] = value
 			}
 		}
 	}
-	for i, pairs := range in.Took {
-		s.Moments[i].Took.addPairs(pairs)
+	for i, pairs := range in.Latency {
+		s.Samples[i].Latency.addPairs(pairs)
 	}
 	return nil
 }

@@ -23,70 +23,72 @@ func truncate(text string) string {
 }
 
 // Line is one line of a node's log.
-type Line struct {
-	At    int64  `json:"at"` // Unix milliseconds
-	Level string `json:"level"`
-	Say   string `json:"say"`
-	More  string `json:"more"` // name=value, with blanks
+type LogLine struct {
+	At      int64  `json:"at"` // Unix milliseconds
+	Level   string `json:"level"`
+	Message string `json:"say"`
+	Attrs   string `json:"more"` // name=value, with blanks
 }
 
 // Lines is a handler that remembers the latest lines of a log, and hands all on.
-type Lines struct {
+type LogBuffer struct {
 	slog.Handler
-	kept *kept
-	with []slog.Attr
+	store *lineStore
+	attrs []slog.Attr
 }
 
-type kept struct {
+type lineStore struct {
 	mu    sync.Mutex
-	lines []Line
+	lines []LogLine
 }
 
 // NewLines returns a handler in front of next.
-func NewLines(next slog.Handler) *Lines { return &Lines{Handler: next, kept: &kept{}} }
+func NewLogBuffer(next slog.Handler) *LogBuffer {
+	return &LogBuffer{Handler: next, store: &lineStore{}}
+}
 
 // Handle implements slog.Handler.
-func (l *Lines) Handle(ctx context.Context, r slog.Record) error {
-	line := Line{At: r.Time.UnixMilli(), Level: r.Level.String(), Say: truncate(r.Message)}
+func (l *LogBuffer) Handle(ctx context.Context, r slog.Record) error {
+	line := LogLine{At: r.Time.UnixMilli(), Level: r.Level.String(), Message: truncate(r.Message)}
 	var more []string
 	add := func(a slog.Attr) bool {
 		more = append(more, a.String())
 		return true
 	}
-	for _, a := range l.with {
+	for _, a := range l.attrs {
 		add(a)
 	}
 	r.Attrs(add)
-	line.More = truncate(strings.Join(more, " "))
-	l.kept.mu.Lock()
-	if len(l.kept.lines) == maxLines {
-		l.kept.lines = slices.Delete(l.kept.lines, 0, maxLines/10)
+	line.Attrs = truncate(strings.Join(more, " "))
+	l.store.mu.Lock()
+	if len(l.store.lines) == maxLines {
+		l.store.lines = slices.Delete(l.store.lines, 0, maxLines/10)
 	}
-	l.kept.lines = append(l.kept.lines, line)
-	l.kept.mu.Unlock()
+	l.store.lines = append(l.store.lines, line)
+	l.store.mu.Unlock()
 	return l.Handler.Handle(ctx, r)
 }
 
 // WithAttrs implements slog.Handler.
-func (l *Lines) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &Lines{l.Handler.WithAttrs(attrs), l.kept, append(slices.Clip(l.with), attrs...)}
+func (l *LogBuffer) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return &LogBuffer{l.Handler.WithAttrs(attrs), l.store, append(slices.Clip(l.attrs), attrs...)}
 }
 
 // WithGroup implements slog.Handler. Names are remembered without their groups.
-func (l *Lines) WithGroup(name string) slog.Handler {
-	return &Lines{l.Handler.WithGroup(name), l.kept, l.with}
+func (l *LogBuffer) WithGroup(name string) slog.Handler {
+	return &LogBuffer{l.Handler.WithGroup(name), l.store, l.attrs}
 }
 
 // Since returns the lines from a time in Unix milliseconds on; l may be nil.
-func (l *Lines) Since(at int64) []Line {
+func (l *LogBuffer) Since(at int64) []LogLine {
 	if l == nil {
 		return nil
 	}
-	l.kept.mu.Lock()
-	defer l.kept.mu.Unlock()
-	i := slices.IndexFunc(l.kept.lines, func(line Line) bool { return line.At >= at })
+	l.store.mu.Lock()
+	defer l.store.mu.Unlock()
+	i := slices.IndexFunc(l.store.lines, func(line LogLine) bool { return line.At >= at })
 	if i < 0 {
 		return nil
 	}
-	return slices.Clone(l.kept.lines[i:])
+	return slices.Clone(l.store.lines[i:])
 }

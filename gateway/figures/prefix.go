@@ -8,15 +8,15 @@ import (
 
 // Limits of what is known of names.
 const (
-	maxPatterns = 2000 // names that fit none of them are counted together
-	maxSegments = 4
-	shownKeys   = 8       // of the largest
-	maxName     = 1 << 10 // bytes of their names
-	shownNames  = 200     // patterns that a node tells of
+	maxPatterns         = 2000 // names that fit none of them are counted together
+	maxSegments         = 4
+	maxLargestKeys      = 8       // of the largest
+	maxName             = 1 << 10 // bytes of their names
+	maxReportedPatterns = 200     // patterns that a node tells of
 )
 
 // Others is the pattern of all names for which there is no room.
-const Others = "(others)"
+const OtherPatterns = "(others)"
 
 // Pattern is what keys with names of one form take, such as user:*:cart.
 type Pattern struct {
@@ -34,30 +34,30 @@ func (p *Pattern) add(other *Pattern) {
 
 // Survey is what a node has found out about its keys' names.
 type Survey struct {
-	At       int64     `json:"at"`   // when it was complete, Unix milliseconds; 0: it is not yet
-	Seen     int64     `json:"seen"` // keys that the present walk has looked at
-	Of       int64     `json:"of"`   // about how many there are
-	Patterns []Pattern `json:"patterns"`
-	Largest  Largest   `json:"largest"`
+	At       int64       `json:"at"`   // when it was complete, Unix milliseconds; 0: it is not yet
+	Seen     int64       `json:"seen"` // keys that the present walk has looked at
+	Total    int64       `json:"of"`   // about how many there are
+	Patterns []Pattern   `json:"patterns"`
+	Largest  LargestKeys `json:"largest"`
 }
 
 // Big is a key that takes much memory.
-type Big struct {
+type KeySize struct {
 	Name  string `json:"name"`
 	Bytes int64  `json:"bytes"`
 }
 
 // Largest are the largest keys, the first one most.
-type Largest []Big
+type LargestKeys []KeySize
 
 // Add counts a key.
-func (l *Largest) Add(name []byte, size int64) {
-	if len(*l) == shownKeys && size <= (*l)[shownKeys-1].Bytes {
+func (l *LargestKeys) Add(name []byte, size int64) {
+	if len(*l) == maxLargestKeys && size <= (*l)[maxLargestKeys-1].Bytes {
 		return
 	}
-	at, _ := slices.BinarySearchFunc(*l, size, func(k Big, size int64) int { return cmp.Compare(size, k.Bytes) })
-	*l = slices.Insert(*l, at, Big{string(name[:min(len(name), maxName)]), size})
-	*l = (*l)[:min(len(*l), shownKeys)]
+	at, _ := slices.BinarySearchFunc(*l, size, func(k KeySize, size int64) int { return cmp.Compare(size, k.Bytes) })
+	*l = slices.Insert(*l, at, KeySize{string(name[:min(len(name), maxName)]), size})
+	*l = (*l)[:min(len(*l), maxLargestKeys)]
 }
 
 // Patterns adds up keys by the forms of their names.
@@ -83,7 +83,7 @@ func (p *Patterns) count(name []byte, k *Pattern) {
 			p.all = map[string]*Pattern{}
 		}
 		if len(p.all) >= maxPatterns {
-			name = []byte(Others)
+			name = []byte(OtherPatterns)
 		}
 		if of = p.all[string(name)]; of == nil {
 			of = &Pattern{Name: string(name)}
@@ -107,12 +107,12 @@ func (p *Patterns) List() []Pattern {
 		list = append(list, *k)
 	}
 	slices.SortFunc(list, func(a, b Pattern) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name)) })
-	if len(list) > shownNames {
-		rest := Pattern{Name: Others}
-		for i := range list[shownNames:] {
-			rest.add(&list[shownNames+i])
+	if len(list) > maxReportedPatterns {
+		rest := Pattern{Name: OtherPatterns}
+		for i := range list[maxReportedPatterns:] {
+			rest.add(&list[maxReportedPatterns+i])
 		}
-		list = append(list[:shownNames], rest)
+		list = append(list[:maxReportedPatterns], rest)
 	}
 	return list
 }

@@ -13,7 +13,7 @@ type Rates struct {
 }
 
 // Look keeps the present counts, so many seconds after the last ones. It is called about once a second.
-func (r *Rates) Look(counts []uint64, seconds float64) {
+func (r *Rates) Update(counts []uint64, seconds float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.counts) != len(counts) {
@@ -26,7 +26,7 @@ func (r *Rates) Look(counts []uint64, seconds float64) {
 }
 
 // Of returns by how much a counter has grown in a second lately.
-func (r *Rates) Of(i int) float64 {
+func (r *Rates) Rate(i int) float64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if i >= len(r.rates) {

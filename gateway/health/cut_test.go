@@ -32,9 +32,9 @@ func TestWayCut(t *testing.T) {
 			cluster.Status.Self = 1
 			c.change(cluster.Status)
 			for n := 1; n <= 3; n++ {
-				cluster.Nodes = append(cluster.Nodes, figures.Node{Number: n, Vitals: figures.Vitals{Ways: figures.Ways{Unreached: c.lost[n]}}})
+				cluster.Nodes = append(cluster.Nodes, figures.Node{Number: n, Vitals: figures.Vitals{Connectivity: figures.Connectivity{Unreachable: c.lost[n]}}})
 			}
-			all := Judge(cluster)
+			all := Evaluate(cluster)
 			text := fmt.Sprint(all)
 			if all[0].Name != c.first || !strings.Contains(text, c.says) || strings.Contains(text, "way_cut") != (c.first == "way_cut") {
 				t.Error(text)

@@ -18,23 +18,23 @@ type Level string
 
 // The levels, the worst last.
 const (
-	Well     Level = "ok"
-	Fresh    Level = "open"     // all is well, and nobody has used it yet
+	OK       Level = "ok"
+	Unused   Level = "open"     // all is well, and nobody has used it yet
 	Silenced Level = "silenced" // it would be Warn, but somebody knows of it
 	Warn     Level = "warn"     // all are answered, but something needs a person, or is less safe
-	Bad      Level = "bad"      // some clients are not answered right now, or data was lost
+	Critical Level = "bad"      // some clients are not answered right now, or data was lost
 )
 
-var order = map[Level]int{Silenced: -1, Well: 0, Fresh: 0, Warn: 1, Bad: 2}
+var severityRank = map[Level]int{Silenced: -1, OK: 0, Unused: 0, Warn: 1, Critical: 2}
 
 // Finding is something that a person should know.
 type Finding struct {
-	Name  string `json:"name"` // for programs: it stays, whatever the sentences say
-	Level Level  `json:"level"`
-	Say   string `json:"say"`            // one sentence
-	Why   string `json:"why"`            // what it costs whom, and what happens next
-	Cure  string `json:"cure"`           // a command that helps, as a client says it; "": none is needed
-	Does  string `json:"does,omitempty"` // what that does, as a button says it
+	Name        string `json:"name"` // for programs: it stays, whatever the sentences say
+	Level       Level  `json:"level"`
+	Summary     string `json:"say"`            // one sentence
+	Detail      string `json:"why"`            // what it costs whom, and what happens next
+	Action      string `json:"cure"`           // a command that helps, as a client says it; "": none is needed
+	ActionLabel string `json:"does,omitempty"` // what that does, as a button says it
 	// Command is Cure as a shell command, with the options that reach the cluster. Judge sets it.
 	Command string `json:"command,omitempty"`
 	Key     string `json:"key,omitempty"` // that Why or Cure names, for users who may not see it
@@ -51,10 +51,10 @@ type Cluster struct {
 }
 
 // Judge returns what there is to say, the worst first. The first says how the cluster is as a whole.
-func Judge(c *Cluster) []Finding {
+func Evaluate(c *Cluster) []Finding {
 	var all []Finding
-	for _, look := range checks {
-		if f := look(c); f != nil {
+	for _, check := range checks {
+		if f := check(c); f != nil {
 			if f.Level == Warn && c.silenced(f.Name) {
 				f.Level = Silenced
 			}
@@ -62,19 +62,19 @@ func Judge(c *Cluster) []Finding {
 		}
 	}
 	if !slices.ContainsFunc(all, func(f Finding) bool { return f.Level != Silenced }) {
-		first := well(c)
+		first := healthyFinding(c)
 		if len(all) > 0 {
-			first = Finding{Name: "well", Level: Well, Say: "All data is served. Nothing new needs you.", Why: are(len(all), "alert") + " silenced."}
+			first = Finding{Name: "well", Level: OK, Summary: "All data is served. Nothing new needs you.", Detail: countIs(len(all), "alert") + " silenced."}
 		}
 		all = append(all, first)
 	}
 	for i := range all {
 		f := &all[i]
-		if f.Why = c.Target.Complete(f.Why); f.Cure != "" {
-			f.Command = c.Target.Shell(f.Cure)
+		if f.Detail = c.Target.Complete(f.Detail); f.Action != "" {
+			f.Command = c.Target.Shell(f.Action)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(order[b.Level], order[a.Level]) })
+	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(severityRank[b.Level], severityRank[a.Level]) })
 	return all
 }
 
@@ -84,14 +84,14 @@ func (f *Finding) merge(other *Finding) *Finding {
 	if f == nil || other == nil {
 		return cmp.Or(f, other)
 	}
-	if !strings.Contains(f.Say, other.Say) {
-		f.Say += " " + other.Say
+	if !strings.Contains(f.Summary, other.Summary) {
+		f.Summary += " " + other.Summary
 	}
 	// A finding names one key at most, because the console must hide that key from users who may not read it.
-	if other.Key == "" && !strings.Contains(f.Why, other.Why) {
-		f.Why += " " + other.Why
+	if other.Key == "" && !strings.Contains(f.Detail, other.Detail) {
+		f.Detail += " " + other.Detail
 	}
-	if order[other.Level] > order[f.Level] {
+	if severityRank[other.Level] > severityRank[f.Level] {
 		f.Level = other.Level
 	}
 	return f
@@ -99,21 +99,21 @@ func (f *Finding) merge(other *Finding) *Finding {
 
 // suggestForget suggests the removal of a node, if the cluster would accept that: a node that is only unreachable
 // cannot be removed yet. The first suggestion becomes the finding's cure. Later ones are returned as a sentence.
-func (f *Finding) suggestForget(does string, n *session.NodeStatus) (sentence string) {
+func (f *Finding) suggestRemoval(label string, n *session.NodeStatus) (sentence string) {
 	switch {
 	case n.State != directory.Down.String():
-	case f.Cure == "":
-		f.cured(does, "TROUPE FORGET "+Called(n))
+	case f.Action == "":
+		f.withAction(label, "TROUPE FORGET "+DisplayName(n))
 	default:
-		return fmt.Sprintf(" %s: `troupe cluster forget %s`.", does, Called(n))
+		return fmt.Sprintf(" %s: `troupe cluster forget %s`.", label, DisplayName(n))
 	}
 	return ""
 }
 
 // checks are in the order in which findings of one level are shown.
 var checks = []func(*Cluster) *Finding{
-	noQuorum, nodeStalled, unserved, wayCut, dataLost, ofNodes(diskFull), ofNodes(checkMinReplicas), ofNodes(shardCapacity), gone, checkRestartingNodes, heldOnce, ofNodes(saveFailed), ofNodes(snapshotNotLoaded), ofNodes(memory), hotKey, hotShard, ofNodes(slow), ofNodes(clients),
-	ofNodes(unread), ofNodes(disk), ofNodes(slowDisk), ofNodes(certificate), ofNodes(bigKey), stalled, ofNodes(defects), fewShards, versions, importing,
+	checkQuorum, checkStalledNodes, checkUnavailableShards, checkPartitions, checkDataLoss, perNode(checkDiskFull), perNode(checkMinReplicas), perNode(checkShardCapacity), checkDownNodes, checkRestartingNodes, checkUnderReplicated, perNode(checkLastSave), perNode(checkUnloadedSnapshot), perNode(checkMemory), checkHotKey, checkHotShard, perNode(checkLatency), perNode(checkClients),
+	perNode(checkOutputBuffers), perNode(checkDiskUsage), perNode(checkSyncTime), perNode(checkCertificate), perNode(checkLargeKey), checkStalledTasks, perNode(checkPanics), checkShardCount, checkVersions, checkImport,
 }
 
 // silenced tells whether the setting alert-silence names a finding, with a time that has not come.
@@ -121,97 +121,97 @@ func (c *Cluster) silenced(name string) bool {
 	if len(c.Nodes) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(strings.Fields(c.Nodes[0].Vitals.Silence), func(word string) bool {
+	return slices.ContainsFunc(strings.Fields(c.Nodes[0].Vitals.AlertSilence), func(word string) bool {
 		at, named := strings.CutPrefix(word, name+":")
 		until, err := strconv.ParseInt(at, 10, 64)
 		return named && err == nil && c.Now/1000 < until
 	})
 }
 
-func noQuorum(c *Cluster) *Finding {
+func checkQuorum(c *Cluster) *Finding {
 	st := c.Status
-	if self := st.Node(st.Self); st.Quorum || self != nil && self.Stall != "" && len(silent(st)) == 0 {
+	if self := st.Node(st.Self); st.Quorum || self != nil && self.Stall != "" && len(unresponsiveNodes(st)) == 0 {
 		return nil // A stalled node gives up its lease by itself, and nodeStalled reports that.
 	}
-	missing := names(silent(st))
+	missing := joinNames(unresponsiveNodes(st))
 	if missing == "" && st.Missing != nil {
 		missing = strings.Join(st.Missing.Nodes, ", ")
 	}
-	const say = "This node has lost touch with most of the cluster."
+	const summary = "This node has lost touch with most of the cluster."
 	if missing == "" {
-		return &Finding{Name: "no_quorum", Level: Bad, Say: say,
-			Why: "It answers for no keys just now. No node is known to be gone: they elect a leader, or their machines have too much to do."}
+		return &Finding{Name: "no_quorum", Level: Critical, Summary: summary,
+			Detail: "It answers for no keys just now. No node is known to be gone: they elect a leader, or their machines have too much to do."}
 	}
 	return &Finding{
-		Name: "no_quorum", Level: Bad, Say: say,
-		Why:  "It answers for no keys until enough of the others are back: " + missing + ". If they are gone for good, the rest can go on without them.",
-		Cure: "TROUPE RECOVER", Does: "Go on without them",
+		Name: "no_quorum", Level: Critical, Summary: summary,
+		Detail: "It answers for no keys until enough of the others are back: " + missing + ". If they are gone for good, the rest can go on without them.",
+		Action: "TROUPE RECOVER", ActionLabel: "Go on without them",
 	}
 }
 
-func unserved(c *Cluster) *Finding {
+func checkUnavailableShards(c *Cluster) *Finding {
 	st, down := c.Status, 0
 	for i := range st.Shards {
-		if !st.Shards[i].Up && !c.cutOff(st.Shards[i].Primary) {
+		if !st.Shards[i].Up && !c.partitionedFrom(st.Shards[i].Primary) {
 			down++
 		}
 	}
 	if down == 0 || !st.Quorum {
 		return nil
 	}
-	f := &Finding{Name: "shards_unserved", Level: Bad, Say: fmt.Sprintf("%d of %d shards do not answer.", down, len(st.Shards))}
+	f := &Finding{Name: "shards_unserved", Level: Critical, Summary: fmt.Sprintf("%d of %d shards do not answer.", down, len(st.Shards))}
 	var why []string
-	for _, n := range silent(st) {
-		if n.Shards == 0 || c.cutOff(n.Number) {
+	for _, n := range unresponsiveNodes(st) {
+		if n.Shards == 0 || c.partitionedFrom(n.Number) {
 			continue
 		}
-		since := Called(n) + " stopped answering" + ago(c, n) + "."
+		detail := DisplayName(n) + " stopped answering" + agoSuffix(c, n) + "."
 		switch {
 		case promotionCandidates(st, n) != "":
-			since += " " + promotionCandidates(st, n) + " takes over from its copy in a moment: there is nothing for you to do. Commands wait, and nothing is lost."
+			detail += " " + promotionCandidates(st, n) + " takes over from its copy in a moment: there is nothing for you to do. Commands wait, and nothing is lost."
 		case len(n.InSync) > 0:
-			since += " No node that has a copy of its keys answers either."
+			detail += " No node that has a copy of its keys answers either."
 		case st.Node(n.StoredAt) != nil:
-			since += " Start it again. If it is lost, " + Called(st.Node(n.StoredAt)) + " has a copy of its keys on its disk."
-			since += f.suggestForget("Go on with the copy", n)
+			detail += " Start it again. If it is lost, " + DisplayName(st.Node(n.StoredAt)) + " has a copy of its keys on its disk."
+			detail += f.suggestRemoval("Go on with the copy", n)
 		case n.OnDisk:
-			since += " Start it again: its keys are on its disk, and come back with it."
-			since += f.suggestForget("Give its keys up", n)
+			detail += " Start it again: its keys are on its disk, and come back with it."
+			detail += f.suggestRemoval("Give its keys up", n)
 		case st.Node(n.StaleAt) != nil:
-			since += " " + Called(st.Node(n.StaleAt)) + " has a stale replica, which lacks the latest writes. " +
-				"It takes over when " + Called(n) + " is restarted or forgotten."
-			since += f.suggestForget("Go on with the stale replica", n)
+			detail += " " + DisplayName(st.Node(n.StaleAt)) + " has a stale replica, which lacks the latest writes. " +
+				"It takes over when " + DisplayName(n) + " is restarted or forgotten."
+			detail += f.suggestRemoval("Go on with the stale replica", n)
 		default:
-			since += " Its keys were only there."
-			since += f.suggestForget("Go on without them", n)
+			detail += " Its keys were only there."
+			detail += f.suggestRemoval("Go on without them", n)
 		}
-		why = append(why, since)
+		why = append(why, detail)
 	}
-	f.Why = strings.Join(why, " ")
+	f.Detail = strings.Join(why, " ")
 	return f
 }
 
 // gone reports the nodes that do not answer and have no shards any more.
-func gone(c *Cluster) *Finding {
+func checkDownNodes(c *Cluster) *Finding {
 	f := &Finding{Name: "node_gone", Level: Warn}
-	var say, why []string
-	for _, n := range silent(c.Status) {
-		if n.Shards == 0 && !n.Restarting && c.Status.Quorum && !c.cutOff(n.Number) {
-			say = append(say, Called(n)+" is gone.")
-			why = append(why, Called(n)+" has not answered"+since(c, n)+
-				". Start it again when you can, or let the others forget it."+f.suggestForget("Forget "+Called(n), n))
+	var summary, why []string
+	for _, n := range unresponsiveNodes(c.Status) {
+		if n.Shards == 0 && !n.Restarting && c.Status.Quorum && !c.partitionedFrom(n.Number) {
+			summary = append(summary, DisplayName(n)+" is gone.")
+			why = append(why, DisplayName(n)+" has not answered"+forSuffix(c, n)+
+				". Start it again when you can, or let the others forget it."+f.suggestRemoval("Forget "+DisplayName(n), n))
 		}
 	}
-	if say == nil {
+	if summary == nil {
 		return nil
 	}
-	if unserved(c) == nil {
-		say = append(say, "All data is served.")
+	if checkUnavailableShards(c) == nil {
+		summary = append(summary, "All data is served.")
 	}
-	if needed(c.Status) != nil {
+	if quorumCriticalNode(c.Status) != nil {
 		why = append(why, "Until then one more failure may stop the cluster.")
 	}
-	f.Say, f.Why = strings.Join(say, " "), strings.Join(why, " ")
+	f.Summary, f.Detail = strings.Join(summary, " "), strings.Join(why, " ")
 	return f
 }
 
@@ -221,18 +221,18 @@ func checkRestartingNodes(c *Cluster) *Finding {
 	var f *Finding
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Restarting && n.Shards == 0 && st.Quorum {
-			f = f.merge(warning("node_rests", Called(n)+" was stopped, and keeps its place.",
+			f = f.merge(warning("node_rests", DisplayName(n)+" was stopped, and keeps its place.",
 				"Others serve its keys. Start it again: nobody gets copies in its place before replace-after seconds are over."))
 		}
 	}
 	if f == nil {
 		return nil
 	}
-	if unserved(c) == nil {
-		f.Say += " All data is served."
+	if checkUnavailableShards(c) == nil {
+		f.Summary += " All data is served."
 	}
 	if short := underReplicated(st, func(*session.NodeStatus) bool { return true }); short > 0 && st.ReplicationFactor > 1 {
-		f.Why += fmt.Sprintf(" Until then %s held only once: stop no other node.", are(short, "shard"))
+		f.Detail += fmt.Sprintf(" Until then %s held only once: stop no other node.", countIs(short, "shard"))
 	}
 	return f
 }
@@ -246,9 +246,9 @@ func restartingNode(st *session.ClusterStatus) *session.NodeStatus {
 }
 
 // uncopied counts the shards that no copy could take over, of the owners that count.
-func underReplicated(st *session.ClusterStatus, counts func(primary *session.NodeStatus) bool) (shards int) {
+func underReplicated(st *session.ClusterStatus, include func(primary *session.NodeStatus) bool) (shards int) {
 	for i := range st.Shards {
-		if n := st.Node(st.Shards[i].Primary); n != nil && counts(n) && st.Shards[i].Up && (len(n.InSync) == 0 || st.Shards[i].Bare) {
+		if n := st.Node(st.Shards[i].Primary); n != nil && include(n) && st.Shards[i].Up && (len(n.InSync) == 0 || st.Shards[i].UnderReplicated) {
 			shards++
 		}
 	}
@@ -256,9 +256,9 @@ func underReplicated(st *session.ClusterStatus, counts func(primary *session.Nod
 }
 
 // heldOnce are shards that lack copies which the cluster is to have, unless they wait for a node that rests.
-func heldOnce(c *Cluster) *Finding {
+func checkUnderReplicated(c *Cluster) *Finding {
 	st := c.Status
-	if st.ReplicationFactor < 2 || len(up(st)) < 2 {
+	if st.ReplicationFactor < 2 || len(upDataNodes(st)) < 2 {
 		return nil
 	}
 	waits := restartingNode(st) != nil
@@ -267,71 +267,71 @@ func heldOnce(c *Cluster) *Finding {
 		return nil
 	}
 	f := &Finding{
-		Name: "held_once", Level: Warn, Say: fmt.Sprintf("%s held only once.", are(short, "shard")),
-		Why: "If their node failed now, its latest changes would be lost. They are being copied, by themselves: stop no node before that is done. " +
+		Name: "held_once", Level: Warn, Summary: fmt.Sprintf("%s held only once.", countIs(short, "shard")),
+		Detail: "If their node failed now, its latest changes would be lost. They are being copied, by themselves: stop no node before that is done. " +
 			"A copy is made only where it fits into maxmemory: if this lasts, raise that, or add a node.",
 	}
-	if len(c.cuts()) > 0 {
-		f.Why = "If their node failed now, its latest changes would be lost. A node that does not reach its partner cannot copy them: stop no node before the way is back."
+	if len(c.partitions()) > 0 {
+		f.Detail = "If their node failed now, its latest changes would be lost. A node that does not reach its partner cannot copy them: stop no node before the way is back."
 	}
 	return f
 }
 
 // fewShards are nodes that can get no shard.
-func fewShards(c *Cluster) *Finding {
-	shards, nodes := len(c.Status.Shards), keepers(c.Status)
+func checkShardCount(c *Cluster) *Finding {
+	shards, nodes := len(c.Status.Shards), dataNodeCount(c.Status)
 	if shards == 0 || nodes <= shards {
 		return nil
 	}
 	return &Finding{
-		Name: "few_shards", Level: Warn, Say: fmt.Sprintf("There are more nodes than shards: %d of %d can serve no keys of their own.", nodes-shards, nodes),
-		Why: "The number of shards never changes. Create a new cluster with a higher --shards, run `troupe backup DIR`, " +
+		Name: "few_shards", Level: Warn, Summary: fmt.Sprintf("There are more nodes than shards: %d of %d can serve no keys of their own.", nodes-shards, nodes),
+		Detail: "The number of shards never changes. Create a new cluster with a higher --shards, run `troupe backup DIR`, " +
 			"and load the backup into the new cluster with `troupe restore DIR --host HOST --port PORT`.",
 	}
 }
 
 // well says that nothing needs anybody.
-func well(c *Cluster) Finding {
+func healthyFinding(c *Cluster) Finding {
 	st := c.Status
-	shards, nodes := are(len(st.Shards), "shard"), keepers(st)
-	f := Finding{Name: "well", Level: Well, Say: "All is well. Nothing needs you."}
+	shards, nodes := countIs(len(st.Shards), "shard"), dataNodeCount(st)
+	f := Finding{Name: "well", Level: OK, Summary: "All is well. Nothing needs you."}
 	switch {
-	case emptied(st) != "":
-		f.Why = emptied(st) + " " + shards + " served by the others."
-	case nodes < 2 && c.keys() == 0 && len(c.Nodes) > 0:
-		return Finding{Name: "fresh", Level: Fresh, Say: "Ready, and still empty.",
-			Why: "Connect any Redis client. One node alone holds everything once: start a second, and there are copies."}
+	case drainedNodeMessage(st) != "":
+		f.Detail = drainedNodeMessage(st) + " " + shards + " served by the others."
+	case nodes < 2 && c.totalKeys() == 0 && len(c.Nodes) > 0:
+		return Finding{Name: "fresh", Level: Unused, Summary: "Ready, and still empty.",
+			Detail: "Connect any Redis client. One node alone holds everything once: start a second, and there are copies."}
 	case nodes < 2:
-		f.Why = shards + " served by one node. Start a second, and there are copies."
+		f.Detail = shards + " served by one node. Start a second, and there are copies."
 	case st.ReplicationFactor < 2:
-		f.Why = fmt.Sprintf("%s served, on %d of %d nodes. Each key is held once: with copies any node may stop without loss.", shards, nodes, nodes)
-		f.Cure, f.Does = "CONFIG SET copies 2", "Keep copies"
+		f.Detail = fmt.Sprintf("%s served, on %d of %d nodes. Each key is held once: with copies any node may stop without loss.", shards, nodes, nodes)
+		f.Action, f.ActionLabel = "CONFIG SET copies 2", "Keep copies"
 	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.Syncing) > 0 }):
-		f.Say = "All data is served. Nothing needs you."
-		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. Further copies are still being filled: until then fewer nodes may fail than copies allows.", shards, nodes, nodes)
-	case needed(st) != nil && len(st.Nodes) > 2:
-		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it, until more nodes have a vote: they get it by themselves.",
-			shards, nodes, nodes, Called(needed(st)))
-	case needed(st) != nil:
-		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it: start a third node, or a witness with `%s`, and any may stop.",
-			shards, nodes, nodes, Called(needed(st)), st.JoinCommand+" --witness")
+		f.Summary = "All data is served. Nothing needs you."
+		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. Further copies are still being filled: until then fewer nodes may fail than copies allows.", shards, nodes, nodes)
+	case quorumCriticalNode(st) != nil && len(st.Nodes) > 2:
+		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it, until more nodes have a vote: they get it by themselves.",
+			shards, nodes, nodes, DisplayName(quorumCriticalNode(st)))
+	case quorumCriticalNode(st) != nil:
+		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. If %s stops, the rest waits for it: start a third node, or a witness with `%s`, and any may stop.",
+			shards, nodes, nodes, DisplayName(quorumCriticalNode(st)), st.JoinCommand+" --witness")
 	default:
-		f.Why = fmt.Sprintf("%s served and copied, on %d of %d nodes. Any one node may stop without loss.", shards, nodes, nodes)
+		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. Any one node may stop without loss.", shards, nodes, nodes)
 	}
 	return f
 }
 
 // emptied says which node has been drained, "" if none has.
-func emptied(st *session.ClusterStatus) string {
+func drainedNodeMessage(st *session.ClusterStatus) string {
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.State == directory.Leaving.String() && st.Emptied(n) {
-			return Called(n) + " is empty: safe to switch off."
+		if n := &st.Nodes[i]; n.State == directory.Leaving.String() && st.Drained(n) {
+			return DisplayName(n) + " is empty: safe to switch off."
 		}
 	}
 	return ""
 }
 
-func (c *Cluster) keys() (keys int64) {
+func (c *Cluster) totalKeys() (keys int64) {
 	for i := range c.Nodes {
 		for _, s := range c.Nodes[i].Shards {
 			keys += s.Keys
@@ -341,48 +341,48 @@ func (c *Cluster) keys() (keys int64) {
 }
 
 // needed returns a node without which no majority of the catalog's voters is left, nil if there is none.
-func needed(st *session.ClusterStatus) *session.NodeStatus {
-	var there []*session.NodeStatus
+func quorumCriticalNode(st *session.ClusterStatus) *session.NodeStatus {
+	var voters []*session.NodeStatus
 	for _, n := range st.Voters {
 		if v := st.Node(n); v != nil && v.State == directory.Up.String() {
-			there = append(there, v)
+			voters = append(voters, v)
 		}
 	}
-	if len(there) == 0 || len(there)-1 > len(st.Voters)/2 {
+	if len(voters) == 0 || len(voters)-1 > len(st.Voters)/2 {
 		return nil
 	}
-	return there[0]
+	return voters[0]
 }
 
 // MayStop says whether a node may be switched off now, and why.
-func MayStop(c *Cluster) (say, why string) {
+func StopAdvice(c *Cluster) (summary, why string) {
 	st := c.Status
-	alive, bare := up(st), 0
+	alive, unreplicated := upDataNodes(st), 0
 	for _, n := range alive {
 		if n.Shards > 0 && len(n.InSync) == 0 {
-			bare++
+			unreplicated++
 		}
 	}
 	switch {
-	case emptied(st) != "":
-		return emptied(st), "The others serve all keys"
-	case keepers(st) < 2:
+	case drainedNodeMessage(st) != "":
+		return drainedNodeMessage(st), "The others serve all keys"
+	case dataNodeCount(st) < 2:
 		return "One node: nothing is copied.", "Start a second one"
-	case len(c.cuts()) > 0:
+	case len(c.partitions()) > 0:
 		return "Stop no node now.", "Some do not reach each other"
-	case len(alive) < keepers(st) || len(silent(st)) > 0:
+	case len(alive) < dataNodeCount(st) || len(unresponsiveNodes(st)) > 0:
 		return "Stop no other node now.", "One is missing, or leaves"
 	case st.ReplicationFactor < 2:
 		return "Any node may be told to stop: it hands its keys over first.", "What a node had that crashes is lost without copies"
-	case bare > 0:
-		return "Stop no node now.", fmt.Sprintf("What %s lacks a copy, which is being made", has(bare))
-	case needed(st) != nil:
-		return "Do not switch off " + Called(needed(st)) + ".", "The rest would wait for it. Told to stop, it hands over first"
+	case unreplicated > 0:
+		return "Stop no node now.", fmt.Sprintf("What %s lacks a copy, which is being made", nodesHave(unreplicated))
+	case quorumCriticalNode(st) != nil:
+		return "Do not switch off " + DisplayName(quorumCriticalNode(st)) + ".", "The rest would wait for it. Told to stop, it hands over first"
 	}
 	return "Any node may be stopped now.", ""
 }
 
-func has(nodes int) string {
+func nodesHave(nodes int) string {
 	if nodes == 1 {
 		return "one node has"
 	}

@@ -17,7 +17,7 @@ func three(copies int) *session.ClusterStatus {
 		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: directory.MemberNumber(i%3 + 1), Up: true})
 	}
 	for i, name := range []string{"a", "b", "c"} {
-		n := session.NodeStatus{Number: directory.MemberNumber(i + 1), Name: name, State: "up", Holding: session.Holding{Shards: 4}}
+		n := session.NodeStatus{Number: directory.MemberNumber(i + 1), Name: name, State: "up", NodeData: session.NodeData{Shards: 4}}
 		if copies > 1 {
 			n.InSync = []directory.MemberNumber{directory.MemberNumber((i+1)%3 + 1)}
 		}
@@ -28,7 +28,7 @@ func three(copies int) *session.ClusterStatus {
 
 // die makes the second node stop answering.
 func die(st *session.ClusterStatus) {
-	st.Nodes[1].State, st.Nodes[1].Heard = session.Unreachable, 98_000
+	st.Nodes[1].State, st.Nodes[1].LastHeartbeat = session.Unreachable, 98_000
 	for i := range st.Shards {
 		st.Shards[i].Up = st.Shards[i].Primary != 2
 	}
@@ -42,22 +42,22 @@ func TestJudge(t *testing.T) {
 		says   []string // in what the first finding says, and why
 		cure   string
 	}{
-		"well":         {2, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "12 shards are served and copied, on 3 of 3 nodes"}, ""},
-		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{2} }, Well, []string{"If b stops, the rest waits"}, ""},
-		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{1, 2} }, Well, []string{"until more nodes have a vote"}, ""},
-		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []directory.MemberNumber{3} }, Well, []string{"still being filled"}, ""},
+		"well":         {2, func(*session.ClusterStatus) {}, OK, []string{"Nothing needs you", "12 shards are served and copied, on 3 of 3 nodes"}, ""},
+		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{2} }, OK, []string{"If b stops, the rest waits"}, ""},
+		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{1, 2} }, OK, []string{"until more nodes have a vote"}, ""},
+		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []directory.MemberNumber{3} }, OK, []string{"still being filled"}, ""},
 		"two and a witness": {2, func(st *session.ClusterStatus) {
-			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", Holding: session.Holding{Witness: true}}
+			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", NodeData: session.NodeData{Witness: true}}
 			for i := range st.Shards {
 				st.Shards[i].Primary = directory.MemberNumber(i%2 + 1)
 			}
-		}, Well,
+		}, OK,
 			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
-		"each key once":       {1, func(*session.ClusterStatus) {}, Well, []string{"Nothing needs you", "held once"}, "CONFIG SET copies 2"},
-		"died, with a copy":   {2, die, Bad, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
-		"died, without":       {1, die, Bad, []string{"4 of 12 shards", "only there"}, "TROUPE FORGET b"},
-		"died, with a disk":   {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Bad, []string{"Start it again", "disk"}, "TROUPE FORGET b"},
-		"died, with its copy": {2, func(st *session.ClusterStatus) { die(st); st.Nodes[2].State = session.Unreachable }, Bad, []string{"No node that has a copy"}, ""},
+		"each key once":       {1, func(*session.ClusterStatus) {}, OK, []string{"Nothing needs you", "held once"}, "CONFIG SET copies 2"},
+		"died, with a copy":   {2, die, Critical, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
+		"died, without":       {1, die, Critical, []string{"4 of 12 shards", "only there"}, "TROUPE FORGET b"},
+		"died, with a disk":   {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Critical, []string{"Start it again", "disk"}, "TROUPE FORGET b"},
+		"died, with its copy": {2, func(st *session.ClusterStatus) { die(st); st.Nodes[2].State = session.Unreachable }, Critical, []string{"No node that has a copy"}, ""},
 		"gone": {2, func(st *session.ClusterStatus) {
 			die(st)
 			st.Nodes[1].Shards = 0
@@ -69,7 +69,7 @@ func TestJudge(t *testing.T) {
 		}, Warn, []string{"b is gone. All data is served."}, "TROUPE FORGET b"},
 		"more nodes than shards": {2, func(st *session.ClusterStatus) { st.Shards = st.Shards[:2] }, Warn, []string{"1 of 3 can serve no keys", "--shards"}, ""},
 		"a copy lacks":           {2, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, Warn, []string{"4 shards are held only once", "by themselves"}, ""},
-		"no majority":            {2, func(st *session.ClusterStatus) { die(st); st.Quorum = false }, Bad, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
+		"no majority":            {2, func(st *session.ClusterStatus) { die(st); st.Quorum = false }, Critical, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := three(c.copies)
@@ -77,14 +77,14 @@ func TestJudge(t *testing.T) {
 			if strings.HasPrefix(c.cure, "TROUPE FORGET") { // Only a node that is down can be removed.
 				st.Nodes[1].State = directory.Down.String()
 			}
-			f := Judge(&Cluster{Status: st, Now: 100_000})[0]
+			f := Evaluate(&Cluster{Status: st, Now: 100_000})[0]
 			for _, says := range c.says {
-				if !strings.Contains(f.Say+" "+f.Why, says) {
-					t.Errorf("%q, %q does not say %q", f.Say, f.Why, says)
+				if !strings.Contains(f.Summary+" "+f.Detail, says) {
+					t.Errorf("%q, %q does not say %q", f.Summary, f.Detail, says)
 				}
 			}
-			if f.Level != c.level || f.Cure != c.cure {
-				t.Errorf("got %s with the cure %q, want %s with %q", f.Level, f.Cure, c.level, c.cure)
+			if f.Level != c.level || f.Action != c.cure {
+				t.Errorf("got %s with the cure %q, want %s with %q", f.Level, f.Action, c.level, c.cure)
 			}
 		})
 	}
@@ -108,8 +108,8 @@ func TestRest(t *testing.T) {
 				t.Errorf("%s: %s is said to be copied to %v", state, n.Name, n.Syncing)
 			}
 		}
-		all := Judge(&Cluster{Status: st})
-		if len(all) != 1 || all[0].Name != "node_rests" || !strings.Contains(all[0].Why, "3 shards are held only once") {
+		all := Evaluate(&Cluster{Status: st})
+		if len(all) != 1 || all[0].Name != "node_rests" || !strings.Contains(all[0].Detail, "3 shards are held only once") {
 			t.Errorf("%s: %+v", state, all)
 		}
 	}
@@ -117,31 +117,31 @@ func TestRest(t *testing.T) {
 
 func TestVitals(t *testing.T) {
 	type node = figures.Node
-	usual := &figures.Usual{P99: figures.Range{0.5, 1}}
+	usual := &figures.Baseline{P99: figures.Range{0.5, 1}}
 	for want, change := range map[string]func(*node){
-		"b has used 91 %":           func(n *node) { n.Limit = 100 },
-		"All is well.":              func(n *node) { n.Limit, n.Vitals.Evicts = 100, true },
-		"All is well. Nothing":      func(n *node) { n.Vitals.Usual, n.Vitals.P99 = usual, 2.5 },
+		"b has used 91 %":           func(n *node) { n.MemoryLimit = 100 },
+		"All is well.":              func(n *node) { n.MemoryLimit, n.Vitals.Evicts = 100, true },
+		"All is well. Nothing":      func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 2.5 },
 		"b is full in 15 min":       func(n *node) { n.Vitals.Growth = 1 },
-		"b is slower than usual":    func(n *node) { n.Vitals.Usual, n.Vitals.P99 = usual, 4 },
+		"b is slower than usual":    func(n *node) { n.Vitals.Baseline, n.Vitals.P99 = usual, 4 },
 		"9,000 of at most 10,000":   func(n *node) { n.Vitals.MaxClients = 10_000 },
-		"has not read 20 MB":        func(n *node) { n.Vitals.Unsent = 20e6 },
-		"b refuses writes":          func(n *node) { n.Vitals.DiskFull, n.Vitals.Silence = true, "disk_full:200" },
+		"has not read 20 MB":        func(n *node) { n.Vitals.MaxOutputBuffer = 20e6 },
+		"b refuses writes":          func(n *node) { n.Vitals.DiskFull, n.Vitals.AlertSilence = true, "disk_full:200" },
 		"Writes are refused":        func(n *node) { n.Vitals.TooFewReplicas = true },
-		"is 85 % full":              func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "disk:100 slow:200" },
-		"Nothing new needs you":     func(n *node) { n.Vitals.Disk, n.Vitals.Silence = 0.85, "slow:1 disk:200" },
-		"takes 300 ms to sync":      func(n *node) { n.Vitals.Sync = 300 },
+		"is 85 % full":              func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "disk:100 slow:200" },
+		"Nothing new needs you":     func(n *node) { n.Vitals.DiskUsage, n.Vitals.AlertSilence = 0.85, "slow:1 disk:200" },
+		"takes 300 ms to sync":      func(n *node) { n.Vitals.SyncMillis = 300 },
 		"could not be saved":        func(n *node) { n.Vitals.SaveFailed = true },
-		"expires in 3 days":         func(n *node) { n.Vitals.CertEnds = 3 * 86_400_000 },
-		"One key takes 70 MB":       func(n *node) { n.Vitals.Largest.Bytes = 70e6 },
+		"expires in 3 days":         func(n *node) { n.Vitals.CertExpiry = 3 * 86_400_000 },
+		"One key takes 70 MB":       func(n *node) { n.Vitals.LargestKey.Bytes = 70e6 },
 		"has met a defect":          func(n *node) { n.Vitals.Panics = 1 },
-		"One key takes 50 % of all": func(n *node) { n.Hot, n.Vitals.Hot = []figures.Key{{Name: "k", Busy: 0.2}}, 0.4 },
-		"Nothing needs you.":        func(n *node) { n.Hot, n.Vitals.Hot = []figures.Key{{Name: "waited for", Busy: 1}}, 4 },
+		"One key takes 50 % of all": func(n *node) { n.HotKeys, n.Vitals.KeyTime = []figures.HotKey{{Name: "k", Busy: 0.2}}, 0.4 },
+		"Nothing needs you.":        func(n *node) { n.HotKeys, n.Vitals.KeyTime = []figures.HotKey{{Name: "waited for", Busy: 1}}, 4 },
 		"Shard 4 runs 12.0 times":   func(n *node) { n.Shards = []figures.Shard{{Shard: 4, Rate: 50_000}} },
 	} {
-		n := node{Number: 2, Limit: 1000, Past: figures.Series{Step: 1, Moments: []figures.Moment{{Values: figures.Values{figures.Memory: 91, figures.Clients: 9000, figures.CPU: 0.3}}}}}
+		n := node{Number: 2, MemoryLimit: 1000, History: figures.Series{Step: 1, Samples: []figures.Sample{{Values: figures.Values{figures.Memory: 91, figures.Clients: 9000, figures.CPU: 0.3}}}}}
 		change(&n)
-		if f := Judge(&Cluster{Status: three(2), Nodes: []node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]; !strings.Contains(f.Say, want) {
+		if f := Evaluate(&Cluster{Status: three(2), Nodes: []node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]; !strings.Contains(f.Summary, want) {
 			t.Errorf("got %+v, want %s", f, want)
 		}
 	}
@@ -168,14 +168,14 @@ func TestJournal(t *testing.T) {
 		}
 	}
 	var j Journal
-	j.Look(at(1, move(0)), 0)
-	j.Look(at(2, move(1)), 1000)
-	j.Look(at(3, move(3)), 2000) // soon after: one event
-	j.Look(at(4, func(d *directory.Topology) {
+	j.Observe(at(1, move(0)), 0)
+	j.Observe(at(2, move(1)), 1000)
+	j.Observe(at(3, move(3)), 2000) // soon after: one event
+	j.Observe(at(4, func(d *directory.Topology) {
 		move(3)(d)
 		d.Members[1].State = directory.Down
 	}), 3000)
-	j.Look(at(5, func(d *directory.Topology) {
+	j.Observe(at(5, func(d *directory.Topology) {
 		d.Failovers = []directory.Failover{{From: 2, To: 1, At: 4000, UnresponsiveMillis: 2600, Shards: 3}}
 		d.Members[1].Incarnation = 0
 		for i := range 3 {
@@ -185,7 +185,7 @@ func TestJournal(t *testing.T) {
 	}), 4000)
 	var got []string
 	for _, e := range j.All() {
-		got = append(got, e.Say)
+		got = append(got, e.Message)
 	}
 	want := "a took over 3 shards of b, which had been silent for 2.6 s; b stopped answering; 3 shards moved from a to b: each node gets its share of the shards"
 	if s := strings.Join(got, "; "); s != want {
@@ -202,8 +202,8 @@ func TestMayStop(t *testing.T) {
 	} {
 		st := three(2)
 		change(st)
-		if say, why := MayStop(&Cluster{Status: st}); say != want {
-			t.Errorf("got %s (%s), want %s", say, why, want)
+		if summary, why := StopAdvice(&Cluster{Status: st}); summary != want {
+			t.Errorf("got %s (%s), want %s", summary, why, want)
 		}
 	}
 }
@@ -215,10 +215,10 @@ func TestVerdictNamesEverything(t *testing.T) {
 		st.Nodes = append(st.Nodes, session.NodeStatus{Number: directory.MemberNumber(4 + i), Name: name, State: "down"})
 	}
 	nodes := []figures.Node{{Number: 1}, {Number: 2}, {Number: 3}}
-	nodes[0].Vitals.Disk, nodes[1].Vitals.DiskFull, nodes[2].Vitals.Disk = 0.9, true, 0.95
+	nodes[0].Vitals.DiskUsage, nodes[1].Vitals.DiskFull, nodes[2].Vitals.DiskUsage = 0.9, true, 0.95
 	var verdict string
-	for _, f := range Judge(&Cluster{Status: st, Nodes: nodes}) {
-		verdict += f.Say + " " + f.Why + " " + f.Command + "\n"
+	for _, f := range Evaluate(&Cluster{Status: st, Nodes: nodes}) {
+		verdict += f.Summary + " " + f.Detail + " " + f.Command + "\n"
 	}
 	for _, want := range []string{"disk of a", "b refuses writes", "disk of c", "d is gone", "e is gone", "forget d", "forget e"} {
 		if !strings.Contains(verdict, want) {

@@ -13,16 +13,16 @@ func TestImportOffersItsNextStep(t *testing.T) {
 		level Level
 		cure  string
 	}{
-		{figures.Import{}, Well, ""},
-		{figures.Import{Follows: true}, Well, "TROUPE IMPORT CHECK"},
-		{figures.Import{Follows: true, Checking: true}, Well, ""},
-		{figures.Import{Follows: true, Equal: true}, Well, "TROUPE IMPORT SWITCH"},
-		{figures.Import{Follows: true, Problem: "keys differ"}, Warn, "TROUPE IMPORT STOP"},
+		{figures.Import{}, OK, ""},
+		{figures.Import{Following: true}, OK, "TROUPE IMPORT CHECK"},
+		{figures.Import{Following: true, Checking: true}, OK, ""},
+		{figures.Import{Following: true, Equal: true}, OK, "TROUPE IMPORT SWITCH"},
+		{figures.Import{Following: true, Problem: "keys differ"}, Warn, "TROUPE IMPORT STOP"},
 	} {
-		c.known.Here = true
-		other := figures.Node{Vitals: figures.Vitals{Import: &figures.Import{Follows: true}}}
-		f := importing(&Cluster{Nodes: []figures.Node{other, {Vitals: figures.Vitals{Import: &c.known}}, other}})
-		if f.Level != c.level || f.Cure != c.cure {
+		c.known.Local = true
+		other := figures.Node{Vitals: figures.Vitals{Import: &figures.Import{Following: true}}}
+		f := checkImport(&Cluster{Nodes: []figures.Node{other, {Vitals: figures.Vitals{Import: &c.known}}, other}})
+		if f.Level != c.level || f.Action != c.cure {
 			t.Errorf("%+v: %+v", c.known, f)
 		}
 	}

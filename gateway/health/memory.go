@@ -10,22 +10,22 @@ import (
 )
 
 // memory warns about a node that is running out of memory, and says what will happen when it does.
-func memory(p *patient) *Finding {
+func checkMemory(p *nodeStats) *Finding {
 	m := &p.Vitals.Memory
-	used, limit, why := float64(p.last[figures.Memory]), float64(p.Limit), atMaxMemory(m.Policy)
+	used, limit, why := float64(p.last[figures.Memory]), float64(p.MemoryLimit), atMaxMemory(m.Policy)
 	// maxmemory only protects the node if it is reached before the limit that the operating system enforces.
-	switch physical := cmp.Or(m.Container, p.Machine); {
-	case p.Limit == 0 || physical > 0 && p.Limit >= physical:
+	switch physical := cmp.Or(m.Container, p.MachineMemory); {
+	case p.MemoryLimit == 0 || physical > 0 && p.MemoryLimit >= physical:
 		used, limit, why = max(used, float64(m.Resident)), float64(physical), withoutMaxMemory(m)
 	case p.Vitals.Evicts: // Being full is the normal state of a cache.
 		return nil
 	}
 	switch {
 	case limit == 0:
-	case used >= fullShare*limit:
+	case used >= usageThreshold*limit:
 		return warning("memory", fmt.Sprintf("%s has used %.0f %% of its memory.", p.name, 100*used/limit), why)
-	case used+p.Vitals.Growth*fullSoon.Seconds() > limit:
-		return warning("memory", fmt.Sprintf("At this pace %s is full in %s.", p.name, Span(int64((limit-used)/p.Vitals.Growth))), why)
+	case used+p.Vitals.Growth*memoryForecast.Seconds() > limit:
+		return warning("memory", fmt.Sprintf("At this pace %s is full in %s.", p.name, FormatSeconds(int64((limit-used)/p.Vitals.Growth))), why)
 	}
 	return nil
 }
@@ -54,13 +54,13 @@ func withoutMaxMemory(m *figures.MemoryVitals) string {
 const shardWarnUtilization = 0.75
 
 // shardCapacity reports a shard that is close to the most that a shard can hold, regardless of free memory.
-func shardCapacity(p *patient) *Finding {
+func checkShardCapacity(p *nodeStats) *Finding {
 	m := &p.Vitals.Memory
 	why := fmt.Sprintf("A shard holds at most %d GiB of keys and small values. A full shard refuses writes with an OOM error, "+
 		"and still serves reads and deletions. Delete keys, or move the data to a cluster with a higher --shards.", data.Capacity>>30)
 	switch {
 	case m.ShardUtilization >= 1:
-		return &Finding{Name: "shard_full", Level: Bad, Say: fmt.Sprintf("Shard %d on %s is full.", m.FullestShard, p.name), Why: why}
+		return &Finding{Name: "shard_full", Level: Critical, Summary: fmt.Sprintf("Shard %d on %s is full.", m.FullestShard, p.name), Detail: why}
 	case m.ShardUtilization >= shardWarnUtilization:
 		return warning("shard_full", fmt.Sprintf("Shard %d on %s is %.0f %% full.", m.FullestShard, p.name, 100*m.ShardUtilization), why)
 	}

@@ -12,11 +12,11 @@ type Message struct{ Channel, Text string }
 
 // Sentinel returns what Redis Sentinel would publish between two states of the catalog, in its words. Each node is a
 // master under its own name.
-func Sentinel(before, d *directory.Topology) (all []Message) {
+func SentinelEvents(before, d *directory.Topology) (all []Message) {
 	if before.Epoch == d.Epoch || before.ClusterID != d.ClusterID {
 		return nil
 	}
-	tell := func(m *directory.Member, channels ...string) {
+	publish := func(m *directory.Member, channels ...string) {
 		for _, c := range channels {
 			all = append(all, Message{c, fmt.Sprintf("master %s %s %d", m.Name, m.Host, m.ClientPort)})
 		}
@@ -28,19 +28,19 @@ func Sentinel(before, d *directory.Topology) (all []Message) {
 			continue
 		}
 		if was.State != directory.Down && m.State == directory.Down {
-			tell(m, "+sdown", "+odown")
+			publish(m, "+sdown", "+odown")
 		}
 		for _, t := range d.Failovers {
 			if to := d.Member(t.To); t.From == m.Number && to != nil && !slices.Contains(before.Failovers, t) {
-				tell(was, "+failover-end")
+				publish(was, "+failover-end")
 				all = append(all, Message{"+switch-master", fmt.Sprintf("%s %s %d %s %d", was.Name, was.Host, was.ClientPort, to.Host, to.ClientPort)})
 			}
 		}
 		if restarted(was, m) {
-			tell(m, "+reboot")
+			publish(m, "+reboot")
 		}
 		if was.State == directory.Down && m.State != directory.Down {
-			tell(m, "-sdown", "-odown")
+			publish(m, "-sdown", "-odown")
 		}
 	}
 	return all

@@ -11,118 +11,118 @@ import (
 
 // From where on somebody should look at a node.
 const (
-	fullShare = 0.8 // of its memory, its disk, its clients
-	fullSoon  = 2 * time.Hour
-	slowTimes = 3    // the usual 99th percentile
-	leastSlow = 2    // milliseconds: nobody feels less
-	maxSync   = 100  // milliseconds
-	maxUnread = 16e6 // bytes of one client's output
-	maxValue  = 64e6 // bytes
-	certSoon  = 30 * 24 * time.Hour
+	usageThreshold    = 0.8 // of its memory, its disk, its clients
+	memoryForecast    = 2 * time.Hour
+	slowFactor        = 3    // the usual 99th percentile
+	minSlowMillis     = 2    // milliseconds: nobody feels less
+	maxSyncMillis     = 100  // milliseconds
+	maxOutputBuffer   = 16e6 // bytes of one client's output
+	maxKeyBytes       = 64e6 // bytes
+	certExpiryWarning = 30 * 24 * time.Hour
 )
 
 // patient is one node that is judged.
-type patient struct {
+type nodeStats struct {
 	*figures.Node
 	name string
 	last figures.Values // of its last second
 }
 
 // ofNodes makes a check that reports what look finds at any of the nodes.
-func ofNodes(look func(*patient) *Finding) func(*Cluster) *Finding {
+func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
 	return func(c *Cluster) (found *Finding) {
 		for i := range c.Nodes {
-			p := patient{Node: &c.Nodes[i], name: NameOf(c.Status, directory.MemberNumber(c.Nodes[i].Number))}
-			if last := p.Past.Last(); last != nil {
+			p := nodeStats{Node: &c.Nodes[i], name: NameOf(c.Status, directory.MemberNumber(c.Nodes[i].Number))}
+			if last := p.History.Last(); last != nil {
 				p.last = last.Values
 			}
-			found = found.merge(look(&p))
+			found = found.merge(check(&p))
 		}
 		return found
 	}
 }
 
-func warning(name, say, why string) *Finding {
-	return &Finding{Name: name, Level: Warn, Say: say, Why: why}
+func warning(name, summary, detail string) *Finding {
+	return &Finding{Name: name, Level: Warn, Summary: summary, Detail: detail}
 }
 
 // cured adds the command that helps, and what its button says.
-func (f *Finding) cured(does, cure string) *Finding {
-	f.Does, f.Cure = does, cure
+func (f *Finding) withAction(label, action string) *Finding {
+	f.ActionLabel, f.Action = label, action
 	return f
 }
 
-func slow(p *patient) *Finding {
+func checkLatency(p *nodeStats) *Finding {
 	v := &p.Vitals
-	if v.Usual == nil || v.Usual.P99[1] == 0 || v.P99 < max(leastSlow, slowTimes*v.Usual.P99[1]) {
+	if v.Baseline == nil || v.Baseline.P99[1] == 0 || v.P99 < max(minSlowMillis, slowFactor*v.Baseline.P99[1]) {
 		return nil
 	}
 	return warning("slow", p.name+" is slower than usual.",
-		fmt.Sprintf("For 30 s one command in a hundred has taken %.1f ms or longer. Up to %.2f ms is usual.", v.P99, v.Usual.P99[1])).
-		cured("Show slow commands", "SLOWLOG GET")
+		fmt.Sprintf("For 30 s one command in a hundred has taken %.1f ms or longer. Up to %.2f ms is usual.", v.P99, v.Baseline.P99[1])).
+		withAction("Show slow commands", "SLOWLOG GET")
 }
 
-func clients(p *patient) *Finding {
-	has, most := int64(p.last[figures.Clients]), int64(p.Vitals.MaxClients)
-	if most == 0 || float64(has) <= fullShare*float64(most) {
+func checkClients(p *nodeStats) *Finding {
+	connected, limit := int64(p.last[figures.Clients]), int64(p.Vitals.MaxClients)
+	if limit == 0 || float64(connected) <= usageThreshold*float64(limit) {
 		return nil
 	}
-	return warning("clients", fmt.Sprintf("%s has %s of at most %s clients.", p.name, Exact(has), Exact(most)),
+	return warning("clients", fmt.Sprintf("%s has %s of at most %s clients.", p.name, FormatCount(connected), FormatCount(limit)),
 		"More are refused. Look for a program that does not close its connections, or allow more.").
-		cured("Allow twice as many", fmt.Sprint("CONFIG SET maxclients ", 2*most))
+		withAction("Allow twice as many", fmt.Sprint("CONFIG SET maxclients ", 2*limit))
 }
 
-func unread(p *patient) *Finding {
-	if p.Vitals.Unsent < maxUnread {
+func checkOutputBuffers(p *nodeStats) *Finding {
+	if p.Vitals.MaxOutputBuffer < maxOutputBuffer {
 		return nil
 	}
-	return warning("unread", fmt.Sprintf("A client of %s has not read %d MB.", p.name, p.Vitals.Unsent/1e6),
-		"That takes the node's memory. It is the client with the largest omem: let it read faster, or disconnect it.").cured("Show clients", "CLIENT LIST")
+	return warning("unread", fmt.Sprintf("A client of %s has not read %d MB.", p.name, p.Vitals.MaxOutputBuffer/1e6),
+		"That takes the node's memory. It is the client with the largest omem: let it read faster, or disconnect it.").withAction("Show clients", "CLIENT LIST")
 }
 
-func diskFull(p *patient) *Finding {
+func checkDiskFull(p *nodeStats) *Finding {
 	if !p.Vitals.DiskFull {
 		return nil
 	}
-	return &Finding{Name: "disk_full", Level: Bad, Say: p.name + " refuses writes: its disk takes no more.",
-		Why: "Reads are answered. Make room on that disk, and writes go on by themselves."}
+	return &Finding{Name: "disk_full", Level: Critical, Summary: p.name + " refuses writes: its disk takes no more.",
+		Detail: "Reads are answered. Make room on that disk, and writes go on by themselves."}
 }
 
-func checkMinReplicas(p *patient) *Finding {
+func checkMinReplicas(p *nodeStats) *Finding {
 	if !p.Vitals.TooFewReplicas {
 		return nil
 	}
-	return &Finding{Name: "few_copies", Level: Bad, Say: "Writes are refused: some keys have fewer copies than min-replicas-to-write asks for.",
-		Why: "Reads are answered. That setting does not count a key's owner, so it must be less than copies, and than the number of nodes that are up."}
+	return &Finding{Name: "few_copies", Level: Critical, Summary: "Writes are refused: some keys have fewer copies than min-replicas-to-write asks for.",
+		Detail: "Reads are answered. That setting does not count a key's owner, so it must be less than copies, and than the number of nodes that are up."}
 }
 
-func disk(p *patient) *Finding {
-	if p.Vitals.Disk <= fullShare || p.Vitals.DiskFull {
+func checkDiskUsage(p *nodeStats) *Finding {
+	if p.Vitals.DiskUsage <= usageThreshold || p.Vitals.DiskFull {
 		return nil
 	}
-	return warning("disk", fmt.Sprintf("The disk of %s is %.0f %% full.", p.name, 100*p.Vitals.Disk),
+	return warning("disk", fmt.Sprintf("The disk of %s is %.0f %% full.", p.name, 100*p.Vitals.DiskUsage),
 		"When it is full the node refuses writes. Make room there, or start another node, which takes a part of its keys.")
 }
 
-func slowDisk(p *patient) *Finding {
-	if p.Vitals.Sync <= maxSync {
+func checkSyncTime(p *nodeStats) *Finding {
+	if p.Vitals.SyncMillis <= maxSyncMillis {
 		return nil
 	}
-	return warning("slow_disk", fmt.Sprintf("The disk of %s takes %d ms to sync.", p.name, p.Vitals.Sync),
+	return warning("slow_disk", fmt.Sprintf("The disk of %s takes %d ms to sync.", p.name, p.Vitals.SyncMillis),
 		"With appendfsync always each write waits for that; otherwise a loss of power loses that much more. Look at what else uses the disk.")
 }
 
-func saveFailed(p *patient) *Finding {
+func checkLastSave(p *nodeStats) *Finding {
 	if !p.Vitals.SaveFailed {
 		return nil
 	}
 	return warning("save_failed", "The keys could not be saved.",
-		"The log says why. With save points and stop-writes-on-bgsave-error, writes are refused until a save succeeds.").cured("Save again", "BGSAVE")
+		"The log says why. With save points and stop-writes-on-bgsave-error, writes are refused until a save succeeds.").withAction("Save again", "BGSAVE")
 }
 
 // snapshotNotLoaded reports a snapshot file with data that the cluster does not have. Typically the cluster was started
 // on another node than the one that saved last.
-func snapshotNotLoaded(p *patient) *Finding {
+func checkUnloadedSnapshot(p *nodeStats) *Finding {
 	file := p.Vitals.Unloaded
 	if file == nil {
 		return nil
@@ -134,31 +134,31 @@ func snapshotNotLoaded(p *patient) *Finding {
 			suggest.Quote(file.Path)))
 }
 
-func certificate(p *patient) *Finding {
-	left := p.Vitals.CertEnds - p.At
-	if p.Vitals.CertEnds == 0 || left > certSoon.Milliseconds() {
+func checkCertificate(p *nodeStats) *Finding {
+	left := p.Vitals.CertExpiry - p.At
+	if p.Vitals.CertExpiry == 0 || left > certExpiryWarning.Milliseconds() {
 		return nil
 	}
 	when := "has expired"
 	if left > 0 {
-		when = "expires in " + Span(left/1000)
+		when = "expires in " + FormatSeconds(left/1000)
 	}
 	return warning("certificate", fmt.Sprintf("The certificate of %s %s.", p.name, when),
 		"Other nodes do not connect to a node whose certificate has expired. Replace the files of --tls-cert and --tls-key: no restart is needed.")
 }
 
-func bigKey(p *patient) *Finding {
-	k := &p.Vitals.Largest
-	if k.Bytes <= maxValue {
+func checkLargeKey(p *nodeStats) *Finding {
+	k := &p.Vitals.LargestKey
+	if k.Bytes <= maxKeyBytes {
 		return nil
 	}
-	f := warning("big_key", fmt.Sprintf("One key takes %s MB.", Exact(k.Bytes/1e6)),
+	f := warning("big_key", fmt.Sprintf("One key takes %s MB.", FormatCount(k.Bytes/1e6)),
 		fmt.Sprintf("%q cannot be spread over nodes, and who reads all of it waits long. Split it over several keys.", k.Name))
 	f.Key = k.Name
 	return f
 }
 
-func defects(p *patient) *Finding {
+func checkPanics(p *nodeStats) *Finding {
 	if p.Vitals.Panics == 0 {
 		return nil
 	}

@@ -10,14 +10,14 @@ import (
 )
 
 // Called returns what people call a node.
-func Called(n *session.NodeStatus) string {
+func DisplayName(n *session.NodeStatus) string {
 	if n.Name != "" {
 		return n.Name
 	}
 	return fmt.Sprint("node ", n.Number)
 }
 
-func are(n int, what string) string {
+func countIs(n int, what string) string {
 	if n == 1 {
 		return "1 " + what + " is"
 	}
@@ -25,22 +25,22 @@ func are(n int, what string) string {
 }
 
 // Count is a number of things.
-func Count(n, what string) string {
+func Plural(n, what string) string {
 	if n == "1" {
 		return "1 " + what
 	}
 	return n + " " + what + "s"
 }
 
-func names(nodes []*session.NodeStatus) string {
+func joinNames(nodes []*session.NodeStatus) string {
 	var all []string
 	for _, n := range nodes {
-		all = append(all, Called(n))
+		all = append(all, DisplayName(n))
 	}
 	return strings.Join(all, ", ")
 }
 
-func silent(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
+func unresponsiveNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.State == directory.Down.String() || n.State == session.Unreachable {
 			nodes = append(nodes, n)
@@ -50,7 +50,7 @@ func silent(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 }
 
 // keepers returns how many nodes keep keys.
-func keepers(st *session.ClusterStatus) (nodes int) {
+func dataNodeCount(st *session.ClusterStatus) (nodes int) {
 	for i := range st.Nodes {
 		if !st.Nodes[i].Witness {
 			nodes++
@@ -60,7 +60,7 @@ func keepers(st *session.ClusterStatus) (nodes int) {
 }
 
 // up returns the nodes that keep keys and are up.
-func up(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
+func upDataNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.State == directory.Up.String() && !n.Witness {
 			nodes = append(nodes, n)
@@ -77,33 +77,33 @@ func promotionCandidates(st *session.ClusterStatus, n *session.NodeStatus) strin
 			all = append(all, c)
 		}
 	}
-	return names(all)
+	return joinNames(all)
 }
 
 // silence returns for how many seconds a node has been silent, below 0 if nobody knows.
-func silence(c *Cluster, n *session.NodeStatus) int64 {
-	if at := cmp.Or(n.Heard, n.Since); at > 0 {
+func unresponsiveSeconds(c *Cluster, n *session.NodeStatus) int64 {
+	if at := cmp.Or(n.LastHeartbeat, n.Since); at > 0 {
 		return max(c.Now-at, 0) / 1000
 	}
 	return -1
 }
 
-func ago(c *Cluster, n *session.NodeStatus) string {
-	if s := silence(c, n); s >= 0 {
-		return " " + Span(s) + " ago"
+func agoSuffix(c *Cluster, n *session.NodeStatus) string {
+	if s := unresponsiveSeconds(c, n); s >= 0 {
+		return " " + FormatSeconds(s) + " ago"
 	}
 	return ""
 }
 
-func since(c *Cluster, n *session.NodeStatus) string {
-	if s := silence(c, n); s >= 0 {
-		return " for " + Span(s)
+func forSuffix(c *Cluster, n *session.NodeStatus) string {
+	if s := unresponsiveSeconds(c, n); s >= 0 {
+		return " for " + FormatSeconds(s)
 	}
 	return ""
 }
 
 // Span is a number of seconds in one unit.
-func Span(seconds int64) string {
+func FormatSeconds(seconds int64) string {
 	switch {
 	case seconds < 120:
 		return fmt.Sprintf("%d s", seconds)
@@ -117,19 +117,19 @@ func Span(seconds int64) string {
 
 // NameOf returns what people call the node with a number.
 func NameOf(st *session.ClusterStatus, number directory.MemberNumber) string {
-	return Called(cmp.Or(st.Node(number), &session.NodeStatus{Number: number}))
+	return DisplayName(cmp.Or(st.Node(number), &session.NodeStatus{Number: number}))
 }
 
 // Exact is a number that is not negative, with commas between thousands.
-func Exact(n int64) string {
+func FormatCount(n int64) string {
 	if n < 1000 {
 		return fmt.Sprint(n)
 	}
-	return fmt.Sprintf("%s,%03d", Exact(n/1000), n%1000)
+	return fmt.Sprintf("%s,%03d", FormatCount(n/1000), n%1000)
 }
 
 // reasons are those of moves, by their names in session.MoveStatus.
-var reasons = map[string]string{
+var moveReasons = map[string]string{
 	"evacuate": "a node leaves",
 	"rest":     "a node restarts",
 	"even":     "each node gets its share of the shards",
@@ -138,4 +138,4 @@ var reasons = map[string]string{
 }
 
 // Reason says why a shard moves, as a part of a sentence. why is as in session.MoveStatus.
-func Reason(why string) string { return cmp.Or(reasons[why], "somebody has asked for it") }
+func MoveReason(why string) string { return cmp.Or(moveReasons[why], "somebody has asked for it") }

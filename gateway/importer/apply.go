@@ -22,10 +22,10 @@ import (
 
 // applier has a session of this node carry out commands of a master. It keeps the selected database while links come and go.
 type applier struct {
-	job     *job
-	conn    net.Conn
-	replies *bufio.Reader
-	forget  func() bool
+	job           *job
+	conn          net.Conn
+	replies       *bufio.Reader
+	stopAutoClose func() bool
 	// missingDB is the database that the source has selected if Troupe does not have it, and otherwise 0.
 	missingDB int64
 }
@@ -38,11 +38,11 @@ func newApplier(j *job, addr string) (*applier, error) {
 		return nil, err
 	}
 	forget := context.AfterFunc(j.Importer.ctx, func() { c.Close() })
-	return &applier{job: j, conn: c, replies: bufio.NewReader(c), forget: forget}, nil
+	return &applier{job: j, conn: c, replies: bufio.NewReader(c), stopAutoClose: forget}, nil
 }
 
 func (a *applier) close() {
-	a.forget()
+	a.stopAutoClose()
 	a.conn.Close()
 }
 
@@ -70,15 +70,15 @@ func (a *applier) apply(b *batch, from, to boundary) error {
 	}
 	err := a.run(b.text[from.text:to.text], n, to.transactions > from.transactions)
 	if err == nil {
-		a.job.note(func(s *Status) { s.Applied += int64(n) })
+		a.job.updateStatus(func(s *Status) { s.Applied += int64(n) })
 	}
-	var failed fatal
+	var failed fatalError
 	var why reply.Error
 	if errors.As(err, &failed) && errors.As(failed.error, &why) && isGenericError(why) {
 		if strings.Contains(string(why), "DB index is out of range") { // MOVE, COPY or SWAPDB
-			return fatal{fmt.Errorf("%w: %s", err, databaseAdvice)}
+			return fatalError{fmt.Errorf("%w: %s", err, databaseAdvice)}
 		}
-		return fatal{fmt.Errorf("%w; it may have an option that is newer than Redis 7.0: %s", err, a.advice())}
+		return fatalError{fmt.Errorf("%w; it may have an option that is newer than Redis 7.0: %s", err, a.advice())}
 	}
 	return err
 }
@@ -107,36 +107,36 @@ func (a *applier) run(commands []byte, n int, transaction bool) error {
 	var writing sync.WaitGroup // a session does not read while its replies are not read
 	writing.Go(func() { _, _ = text.WriteTo(a.conn) })
 	defer writing.Wait()
-	each := func(i int) string { return describe(commands, i) }
+	each := func(i int) string { return describeCommand(commands, i) }
 	if !transaction {
-		return a.read(n, each)
+		return a.readReplies(n, each)
 	}
 	all := func(int) string { return "a transaction" }
-	queued := cmp.Or(a.read(1, all), a.read(n, each))
+	queued := cmp.Or(a.readReplies(1, all), a.readReplies(n, each))
 	if head, _ := a.replies.Peek(1); string(head) != "*" {
-		return cmp.Or(queued, a.read(1, all))
+		return cmp.Or(queued, a.readReplies(1, all))
 	}
 	_, _ = readLine(a.replies) // if it fails, so does the next read
-	return a.read(n, each)
+	return a.readReplies(n, each)
 }
 
 // read reads n replies, and returns the first error. what names the command of a reply.
-func (a *applier) read(n int, what func(i int) string) (first error) {
+func (a *applier) readReplies(n int, what func(i int) string) (first error) {
 	for i := range n {
 		switch err := readReply(a.replies, nil); {
 		case err == nil:
-		case !refused(err):
+		case !isErrorReply(err):
 			a.conn.Close()
 			return cmp.Or(first, fmt.Errorf("the session for the source's commands has ended: %w", err))
 		case first == nil:
-			first = judge(fmt.Errorf("%s has failed here: %w", what(i), err))
+			first = classifyError(fmt.Errorf("%s has failed here: %w", what(i), err))
 		}
 	}
 	return first
 }
 
 // describe returns the first words of command i.
-func describe(commands []byte, i int) string {
+func describeCommand(commands []byte, i int) string {
 	var p resp.Parser
 	limits := resp.DefaultLimits()
 	for ; ; i-- {
@@ -149,33 +149,33 @@ func describe(commands []byte, i int) string {
 }
 
 // passing are the codes of errors that tell of the cluster's present state, not of the command.
-var passing = []string{"BUSY", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "TRYAGAIN", "UNKNOWN"}
+var transientErrors = []string{"BUSY", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "TRYAGAIN", "UNKNOWN"}
 
 // judge makes an error fatal that wraps an error reply of this cluster, unless that may pass.
-func judge(err error) error {
+func classifyError(err error) error {
 	var why reply.Error
 	if !errors.As(err, &why) {
 		return err
 	}
 	text := strings.TrimPrefix(string(why), execAbortPrefix)
-	if code, _, _ := strings.Cut(text, " "); slices.Contains(passing, code) {
+	if code, _, _ := strings.Cut(text, " "); slices.Contains(transientErrors, code) {
 		return err
 	}
-	return fatal{err}
+	return fatalError{err}
 }
 
 // control are the commands of a stream that write nothing by their own flags.
-var control = []string{"select", "multi", "exec", "function", "script", "xgroup"}
+var controlCommands = []string{"select", "multi", "exec", "function", "script", "xgroup"}
 
 // admits returns an error for a command that no master propagates. The session has all rights, and a source or a file is not
 // to change the cluster's settings or users.
-func (a *applier) admits(name []byte) (bool, error) {
+func (a *applier) checkAllowed(name []byte) (bool, error) {
 	switch info := a.job.Server.Table.Lookup(name); {
 	case info == nil:
-		return false, fatal{fmt.Errorf("the source has used %.40q, a command that Troupe does not have: %s",
+		return false, fatalError{fmt.Errorf("the source has used %.40q, a command that Troupe does not have: %s",
 			name, a.advice())}
-	case info.Flags&(command.Write|command.MayReplicate) == 0 && !slices.Contains(control, info.Name):
-		return false, fatal{fmt.Errorf("the source has sent %.40q, which writes nothing: %s", name, a.advice())}
+	case info.Flags&(command.Write|command.MayReplicate) == 0 && !slices.Contains(controlCommands, info.Name):
+		return false, fatalError{fmt.Errorf("the source has sent %.40q, which writes nothing: %s", name, a.advice())}
 	}
 	return true, nil
 }

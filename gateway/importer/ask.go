@@ -16,14 +16,14 @@ const topic peer.Topic = 'Y'
 
 // What a node is asked for. All but askObeys are for the node that has the job, and words of TROUPE IMPORT too.
 const (
-	askObeys  = "obeys" // that a setting has a value
-	askStatus = "status"
-	askCheck  = "check"
-	askSwitch = "switch"
-	askStop   = "stop"
+	opConfirmSetting = "obeys" // that a setting has a value
+	opStatus         = "status"
+	opCheck          = "check"
+	opSwitch         = "switch"
+	opStop           = "stop"
 )
 
-type question struct{ What, Name, Value string }
+type peerRequest struct{ What, Name, Value string }
 
 type peerResponse struct {
 	Status Status
@@ -33,23 +33,23 @@ type peerResponse struct {
 var errNoImport = errors.New("the cluster follows no source: `troupe import redis://HOST:PORT` begins an import")
 
 // ask asks the node that has the job.
-func (im *Importer) ask(what string) (Status, error) {
+func (im *Importer) callJobNode(op string) (Status, error) {
 	switch m := im.master(); {
-	case m == nil && what == askStatus:
+	case m == nil && op == opStatus:
 		return Status{Phase: None}, nil
 	case m == nil:
 		return Status{}, errNoImport
 	case m.Node == im.Server.Env.Topology.Load().Self:
-		return im.answer(question{What: what})
+		return im.handleRequest(peerRequest{What: op})
 	default:
-		return im.askNode(im.ctx, m.Node, question{What: what})
+		return im.callNode(im.ctx, m.Node, peerRequest{What: op})
 	}
 }
 
-func (im *Importer) askNode(ctx context.Context, node directory.MemberNumber, q question) (Status, error) {
+func (im *Importer) callNode(ctx context.Context, node directory.MemberNumber, q peerRequest) (Status, error) {
 	text, _ := json.Marshal(q) // of strings
-	text, err := peer.Await(ctx, im.Server.PeerNet, node, topic, text)
-	if err != nil && q.What == askSwitch {
+	text, err := peer.QueryAndWait(ctx, im.Server.PeerNet, node, topic, text)
+	if err != nil && q.What == opSwitch {
 		return Status{}, fmt.Errorf("the switch may or may not happen, as %w: `troupe import status` tells", err)
 	}
 	if err != nil {
@@ -63,13 +63,13 @@ func (im *Importer) askNode(ctx context.Context, node directory.MemberNumber, q 
 }
 
 // hear answers a question of another node. It is called on an event loop.
-func (im *Importer) hear(_ directory.MemberNumber, content []byte, send func([]byte)) error {
-	var q question
+func (im *Importer) handlePeerMessage(_ directory.MemberNumber, content []byte, send func([]byte)) error {
+	var q peerRequest
 	if err := json.Unmarshal(content, &q); err != nil || send == nil {
 		return errors.New("malformed question about an import")
 	}
 	go func() {
-		st, err := im.answer(q)
+		st, err := im.handleRequest(q)
 		a := peerResponse{Status: st}
 		if err != nil {
 			a.Error = err.Error()
@@ -80,32 +80,32 @@ func (im *Importer) hear(_ directory.MemberNumber, content []byte, send func([]b
 	return nil
 }
 
-func (im *Importer) answer(q question) (Status, error) {
-	if q.What == askObeys {
-		if q.Name != settings.Master && q.Name != settings.MasterState || im.Server.Config.Value(q.Name) != q.Value {
+func (im *Importer) handleRequest(q peerRequest) (Status, error) {
+	if q.What == opConfirmSetting {
+		if q.Name != settings.Upstream && q.Name != settings.UpstreamState || im.Server.Config.Value(q.Name) != q.Value {
 			return Status{}, errors.New("not yet")
 		}
 		return Status{}, nil
 	}
-	j, err := im.present()
+	j, err := im.currentJob()
 	if err != nil {
 		return Status{}, err
 	}
 	switch q.What {
-	case askCheck:
+	case opCheck:
 		err = j.beginCheck()
-	case askSwitch:
+	case opSwitch:
 		err = j.switchOver()
-	case askStop:
+	case opStop:
 		j.stop()
 	}
-	return j.report(), err
+	return j.currentStatus(), err
 }
 
 // present returns this node's job, which may just be beginning.
-func (im *Importer) present() (j *job, err error) {
+func (im *Importer) currentJob() (j *job, err error) {
 	ours := false
-	err = until(im.ctx, func() bool {
+	err = waitUntil(im.ctx, func() bool {
 		m := im.master()
 		j, ours = im.job.Load(), m != nil && m.Node == im.Server.Env.Topology.Load().Self
 		return !ours || j != nil && j.master.ID == m.ID

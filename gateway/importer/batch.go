@@ -17,7 +17,7 @@ const (
 	// readBytes is how much of a stream is read at a time.
 	readBytes = 64 << 10
 	// keptBytes is how much memory for commands is kept.
-	keptBytes = 4 << 20
+	maxRetainedBytes = 4 << 20
 	// maxBatch is how many bytes a transaction may have.
 	maxBatch = resp.DefaultMaxQuery
 )
@@ -39,10 +39,10 @@ type boundary struct {
 
 // batches cuts a replication stream, or an AOF, into batches. None ends within a transaction, so a stream that breaks leaves
 // none open.
-type batches struct {
+type batchReader struct {
 	in io.Reader
 	// wants tells by its name whether a command goes into the batch.
-	wants func(name []byte) (bool, error)
+	filter func(name []byte) (bool, error)
 	// observe, if not nil, is called with each command.
 	observe func(args [][]byte)
 	// missingDB points to applier.missingDB, which is updated at each boundary.
@@ -55,26 +55,26 @@ type batches struct {
 
 // next waits for the next batch, which is valid until the next call. With an error the batch has what was whole before that.
 // If the input ends within a command or a transaction, the error is io.ErrUnexpectedEOF.
-func (r *batches) next() (*batch, error) {
+func (r *batchReader) next() (*batch, error) {
 	b, at, open, limits := &r.batch, boundary{}, false, resp.DefaultLimits()
-	if b.text, b.ends = b.text[:0], b.ends[:0]; cap(b.text) > keptBytes {
+	if b.text, b.ends = b.text[:0], b.ends[:0]; cap(b.text) > maxRetainedBytes {
 		b.text = nil
 	}
 	missingDB := *r.missingDB
 	for {
 		rest := r.buffer[r.parsed:]
 		if len(rest) > 0 && rest[0] != '*' && rest[0] != '#' { // that is an annotation in an AOF
-			return b, fatal{fmt.Errorf("%.40q stands where a command belongs", rest)}
+			return b, fatalError{fmt.Errorf("%.40q stands where a command belongs", rest)}
 		}
 		args, n, malformed := r.parser.Next(rest, &limits)
 		if malformed != nil {
-			return b, fatal{malformed}
+			return b, fatalError{malformed}
 		}
 		if r.parsed, at.offset = r.parsed+n, at.offset+int64(n); len(args) == 0 {
 			if !open && len(b.ends) > 0 {
 				return b, nil
 			}
-			if err := r.read(open); err != nil {
+			if err := r.fill(open); err != nil {
 				return b, err
 			}
 			continue
@@ -89,7 +89,7 @@ func (r *batches) next() (*batch, error) {
 		if older := translate(args); older != nil {
 			args, text = older, feed.AppendCommand(nil, string(older[0]), older[1:]...)
 		}
-		wanted, err := r.wants(args[0])
+		wanted, err := r.filter(args[0])
 		if err != nil {
 			return b, err
 		}
@@ -106,7 +106,7 @@ func (r *batches) next() (*batch, error) {
 			}
 		case missingDB != 0 && engine.IsKeyword(args[0], "FLUSHDB"): // It is empty, or the import would have ended.
 		case missingDB != 0 && !ignoresSelectedDB(args[0]):
-			return b, fatal{fmt.Errorf("the source has written to database %d with %.40q: %s",
+			return b, fatalError{fmt.Errorf("the source has written to database %d with %.40q: %s",
 				missingDB, args[0], databaseAdvice)}
 		default:
 			at.writes++
@@ -133,19 +133,19 @@ func ignoresSelectedDB(name []byte) bool {
 }
 
 // read reads more input. open tells that a transaction has begun.
-func (r *batches) read(open bool) error {
+func (r *batchReader) fill(open bool) error {
 	if len(r.batch.text) > maxBatch {
-		return fatal{fmt.Errorf("a transaction has more than %d bytes", maxBatch)}
+		return fatalError{fmt.Errorf("a transaction has more than %d bytes", maxBatch)}
 	}
-	if rest := r.buffer[r.parsed:]; r.parsed > keptBytes {
+	if rest := r.buffer[r.parsed:]; r.parsed > maxRetainedBytes {
 		r.buffer = bytes.Clone(rest)
 	} else if r.parsed > 0 {
 		r.buffer = r.buffer[:copy(r.buffer, rest)]
 	}
-	has := len(r.buffer)
+	buffered := len(r.buffer)
 	r.buffer, r.parsed = slices.Grow(r.buffer, readBytes), 0
-	n, err := io.ReadAtLeast(r.in, r.buffer[has:has+readBytes], 1)
-	if r.buffer = r.buffer[:has+n]; err == io.EOF && (open || has > 0) {
+	n, err := io.ReadAtLeast(r.in, r.buffer[buffered:buffered+readBytes], 1)
+	if r.buffer = r.buffer[:buffered+n]; err == io.EOF && (open || buffered > 0) {
 		return io.ErrUnexpectedEOF
 	}
 	return err

@@ -46,7 +46,7 @@ func (j *job) beginCheck() error {
 	if err != nil {
 		return err
 	}
-	j.note(func(s *Status) { s.Check = &Check{} })
+	j.updateStatus(func(s *Status) { s.Check = &Check{} })
 	go func() {
 		c := &checker{attempt: a, slots: map[uint16]bool{}}
 		err := c.run()
@@ -54,7 +54,7 @@ func (j *job) beginCheck() error {
 			c.result = Check{Problem: err.Error()}
 		}
 		c.result.Done, c.result.Slots = true, len(c.slots)
-		j.note(func(s *Status) {
+		j.updateStatus(func(s *Status) {
 			s.Check = &c.result
 			j.busy.Unlock()
 		})
@@ -65,14 +65,14 @@ func (j *job) beginCheck() error {
 // checker is a check in progress.
 type checker struct {
 	*attempt
-	local     *client
-	sources   []*client // in the order of the links
-	owners    []int     // the index of the source that has each slot
-	relative  bool      // the source is older than Redis 7.0, and reports only the remaining time of an expiry
-	db        int
-	differing map[string]bool // keys of db
-	slots     map[uint16]bool // that have differing keys
-	result    Check
+	local       *checkConn
+	sources     []*checkConn // in the order of the links
+	slotSources []int        // the index of the source that has each slot
+	relative    bool         // the source is older than Redis 7.0, and reports only the remaining time of an expiry
+	db          int
+	differing   map[string]bool // keys of db
+	slots       map[uint16]bool // that have differing keys
+	result      Check
 }
 
 func (c *checker) run() error {
@@ -98,15 +98,15 @@ func (c *checker) connect(ctx context.Context) error {
 		return err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
-	c.local, c.owners = &client{wire.Over(conn), "this cluster"}, slotOwners(c.layout)
+	c.local, c.slotSources = &checkConn{wire.NewConn(conn), "this cluster"}, slotSources(c.layout)
 	for _, l := range c.links {
-		s, err := c.origin.dial(ctx, l.addr)
+		s, err := c.dialer.dial(ctx, l.addr)
 		if err != nil {
 			return err
 		}
-		c.sources = append(c.sources, &client{wire.Over(s.socket), l.addr})
+		c.sources = append(c.sources, &checkConn{wire.NewConn(s.socket), l.addr})
 	}
-	for _, to := range append([]*client{c.local}, c.sources...) {
+	for _, to := range append([]*checkConn{c.local}, c.sources...) {
 		// Servers before Redis 7.2 refuse NO-TOUCH, and then the check counts as an access to each key.
 		replies, err := to.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""})
 		if err != nil {
@@ -118,7 +118,7 @@ func (c *checker) connect(ctx context.Context) error {
 }
 
 // slotOwners returns for each slot the index of its master in a layout.
-func slotOwners(layout string) []int {
+func slotSources(layout string) []int {
 	owners := make([]int, slot.Count)
 	for i, line := range strings.Split(layout, "\n") {
 		_, ranges, _ := strings.Cut(line, " ")
@@ -141,7 +141,7 @@ func (c *checker) compareLibraries() error {
 func (c *checker) compareDatabase() error {
 	c.differing = map[string]bool{}
 	selectDB, exists := request{"SELECT", strconv.Itoa(c.db)}, true
-	if _, err := c.local.one(selectDB); err != nil {
+	if _, err := c.local.doOne(selectDB); err != nil {
 		return err
 	}
 	for i := 0; i < len(c.sources) && c.db > 0 && exists; i++ {
@@ -156,7 +156,7 @@ func (c *checker) compareDatabase() error {
 	for i := 0; i < len(c.sources) && exists; i++ {
 		err := c.sources[i].scan(func(keys []probe) error {
 			c.result.Keys += int64(len(keys))
-			c.job.note(func(s *Status) { s.Check = &Check{Keys: c.result.Keys} })
+			c.job.updateStatus(func(s *Status) { s.Check = &Check{Keys: c.result.Keys} })
 			return c.compare(i, keys, true)
 		})
 		if err != nil {
@@ -171,9 +171,9 @@ func (c *checker) findExtraKeys(keys []probe, exists bool) error {
 	bySource := make([][]probe, len(c.sources))
 	for _, p := range keys {
 		if exists {
-			owner := c.owners[slot.Of([]byte(p.key))]
-			bySource[owner] = append(bySource[owner], p)
-		} else if err := c.report(p, onlyHere); err != nil {
+			source := c.slotSources[slot.Of([]byte(p.key))]
+			bySource[source] = append(bySource[source], p)
+		} else if err := c.report(p, diffExtra); err != nil {
 			return err
 		}
 	}
@@ -190,22 +190,22 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 	for len(queue) > 0 {
 		batch := queue[:min(len(queue), checkBatch)]
 		queue = queue[len(batch):]
-		there, here, err := c.read(source, batch)
+		sourceReply, localReply, err := c.read(source, batch)
 		if err != nil {
 			return err
 		}
 		for i, p := range batch {
-			how := p.difference(there[i], here[i], c.relative)
-			for try := 0; how != "" && try < exactAttempts && !c.differing[p.key]; try++ {
-				if there[i], here[i], err = c.readExactly(source, p); err != nil {
+			difference := p.difference(sourceReply[i], localReply[i], c.relative)
+			for try := 0; difference != "" && try < exactAttempts && !c.differing[p.key]; try++ {
+				if sourceReply[i], localReply[i], err = c.readExactly(source, p); err != nil {
 					return err
 				}
-				how = p.difference(there[i], here[i], c.relative)
+				difference = p.difference(sourceReply[i], localReply[i], c.relative)
 			}
-			if how != "" {
-				err = c.report(p, how)
+			if difference != "" {
+				err = c.report(p, difference)
 			} else if deep {
-				queue = append(queue, p.next(there[i])...)
+				queue = append(queue, p.next(sourceReply[i])...)
 			}
 			if err != nil {
 				return err
@@ -216,32 +216,32 @@ func (c *checker) compare(source int, queue []probe, deep bool) error {
 }
 
 // read returns the replies of the source to each probe, and those of the cluster once it has caught up with them.
-func (c *checker) read(source int, batch []probe) (there, here [][]wire.Value, err error) {
+func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]wire.Value, err error) {
 	requests := make([][]request, len(batch), len(batch)+1)
 	for i, p := range batch {
 		requests[i] = p.sourceRequests(c.relative)
 	}
-	if there, err = c.sources[source].doGroups(append(requests, []request{infoReplication})); err != nil {
+	if sourceReply, err = c.sources[source].doGroups(append(requests, []request{infoReplication})); err != nil {
 		return nil, nil, err
 	}
-	offset, err := c.links[source].offsetIn(there[len(batch)][0])
+	offset, err := c.links[source].offsetIn(sourceReply[len(batch)][0])
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := c.links[source].reach(offset); err != nil {
+	if err := c.links[source].waitForOffset(offset); err != nil {
 		return nil, nil, err
 	}
 	for i, p := range batch {
-		requests[i] = p.localRequests(there[i], c.relative)
+		requests[i] = p.localRequests(sourceReply[i], c.relative)
 	}
-	here, err = c.local.doGroups(requests)
-	return there, here, err
+	localReply, err = c.local.doGroups(requests)
+	return sourceReply, localReply, err
 }
 
 var infoReplication = request{"INFO", "replication"}
 
 // readExactly returns the replies of both sides as of the same offset of the source's replication stream.
-func (c *checker) readExactly(source int, p probe) (there, here []wire.Value, err error) {
+func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []wire.Value, err error) {
 	l, from, requests := c.links[source], c.sources[source], p.sourceRequests(c.relative)
 	l.limit.Store(holdLink)
 	defer l.limit.Store(noLimit)
@@ -253,24 +253,24 @@ func (c *checker) readExactly(source int, p probe) (there, here []wire.Value, er
 	if len(result.Elems) != 1+len(requests) {
 		return nil, nil, from.failure(request{"EXEC"}, result)
 	}
-	there = result.Elems[1:]
+	sourceReply = result.Elems[1:]
 	offset, err := l.offsetIn(result.Elems[0])
-	if err = cmp.Or(err, from.vet(requests, there)); err != nil {
+	if err = cmp.Or(err, from.checkErrors(requests, sourceReply)); err != nil {
 		return nil, nil, err
 	}
 	l.limit.Store(offset)
-	if err := l.reach(offset); err != nil {
+	if err := l.waitForOffset(offset); err != nil {
 		return nil, nil, err
 	}
-	groups, err := c.local.doGroups([][]request{p.localRequests(there, c.relative)})
+	groups, err := c.local.doGroups([][]request{p.localRequests(sourceReply, c.relative)})
 	if err != nil {
 		return nil, nil, err
 	}
-	return there, groups[0], nil
+	return sourceReply, groups[0], nil
 }
 
 // offsetIn returns the offset in a reply to INFO replication, which must be about the stream that the link follows.
-func (l *link) offsetIn(info wire.Value) (int64, error) {
+func (l *masterLink) offsetIn(info wire.Value) (int64, error) {
 	fields := parseInfo(string(info.Text))
 	if fields["master_replid"] != l.id.Load() {
 		return 0, errOtherStream
@@ -279,27 +279,27 @@ func (l *link) offsetIn(info wire.Value) (int64, error) {
 }
 
 // reach waits until the link has applied the source's stream up to an offset.
-func (l *link) reach(offset int64) error {
+func (l *masterLink) waitForOffset(offset int64) error {
 	ctx, cancel := context.WithTimeoutCause(l.ctx, checkTimeout, errors.New("the cluster is too far behind the source"))
 	defer cancel()
-	return until(ctx, func() bool { return l.offset.Load() >= offset })
+	return waitUntil(ctx, func() bool { return l.offset.Load() >= offset })
 }
 
 // report counts a key that differs.
-func (c *checker) report(p probe, how string) error {
-	example := how
+func (c *checker) report(p probe, difference string) error {
+	example := difference
 	if p.kind != probeLibraries {
 		if c.differing[p.key] {
 			return nil
 		}
 		in := slot.Of([]byte(p.key))
 		c.differing[p.key], c.slots[in] = true, true
-		example = fmt.Sprintf("%.100q (database %d, slot %d) %s", p.key, c.db, in, how)
+		example = fmt.Sprintf("%.100q (database %d, slot %d) %s", p.key, c.db, in, difference)
 	}
-	if c.result.Differ++; len(c.result.Examples) < maxExamples {
+	if c.result.Differences++; len(c.result.Examples) < maxExamples {
 		c.result.Examples = append(c.result.Examples, example)
 	}
-	if c.result.Differ >= maxDifferences {
+	if c.result.Differences >= maxDifferences {
 		return errTooManyDifferences
 	}
 	return nil
@@ -309,13 +309,13 @@ func (c *checker) report(p probe, how string) error {
 type request []string
 
 // client is a connection of a check, to the source or to the cluster.
-type client struct {
+type checkConn struct {
 	conn *wire.Conn
 	name string
 }
 
 // do sends requests in a pipeline and returns their replies, including error replies.
-func (c *client) do(requests ...request) (replies []wire.Value, err error) {
+func (c *checkConn) do(requests ...request) (replies []wire.Value, err error) {
 	var text []byte
 	for _, r := range requests {
 		text = fmt.Appendf(text, "*%d\r\n", len(r))
@@ -337,7 +337,7 @@ func (c *client) do(requests ...request) (replies []wire.Value, err error) {
 }
 
 // doGroups is like do, but groups the replies as the requests are, and fails at an unexpected error reply.
-func (c *client) doGroups(groups [][]request) ([][]wire.Value, error) {
+func (c *checkConn) doGroups(groups [][]request) ([][]wire.Value, error) {
 	all := slices.Concat(groups...)
 	replies, err := c.do(all...)
 	if err != nil {
@@ -347,10 +347,10 @@ func (c *client) doGroups(groups [][]request) ([][]wire.Value, error) {
 	for i, g := range groups {
 		grouped[i], rest = rest[:len(g)], rest[len(g):]
 	}
-	return grouped, c.vet(all, replies)
+	return grouped, c.checkErrors(all, replies)
 }
 
-func (c *client) one(r request) (wire.Value, error) {
+func (c *checkConn) doOne(r request) (wire.Value, error) {
 	replies, err := c.doGroups([][]request{{r}})
 	if err != nil {
 		return wire.Value{}, err
@@ -359,7 +359,7 @@ func (c *client) one(r request) (wire.Value, error) {
 }
 
 // vet returns the first error reply that says nothing about the data, such as a missing permission.
-func (c *client) vet(requests []request, replies []wire.Value) error {
+func (c *checkConn) checkErrors(requests []request, replies []wire.Value) error {
 	for i, v := range replies {
 		aboutData := hasErrorPrefix(v, "WRONGTYPE") || hasErrorPrefix(v, "NOGROUP") ||
 			hasErrorPrefix(v, "ERR no such key") || requests[i][0] == "FUNCTION" && isUnknownCommand(v)
@@ -370,14 +370,14 @@ func (c *client) vet(requests []request, replies []wire.Value) error {
 	return nil
 }
 
-func (c *client) failure(r request, reply wire.Value) error {
+func (c *checkConn) failure(r request, reply wire.Value) error {
 	return fmt.Errorf("%s answers %s with: %.200s", c.name, r[0], reply.Text)
 }
 
 // scan calls f with a probe for each key of the selected database, a page at a time.
-func (c *client) scan(f func([]probe) error) error {
+func (c *checkConn) scan(f func([]probe) error) error {
 	for cursor := "0"; ; {
-		page, err := c.one(request{"SCAN", cursor, "COUNT", strconv.Itoa(checkBatch)})
+		page, err := c.doOne(request{"SCAN", cursor, "COUNT", strconv.Itoa(checkBatch)})
 		if err != nil {
 			return err
 		}

@@ -18,13 +18,13 @@ import (
 
 // Commands are the commands of this package. REPLICAOF concerns all nodes, so in a transaction it runs after the others.
 var Commands = []session.Command{
-	{Spec: &replicaofSpec, Run: replicaof, Here: nothingHere, Waits: true},
-	{Spec: &slaveofSpec, Run: replicaof, Here: nothingHere, Waits: true},
+	{Spec: &replicaofSpec, Run: replicaof, ForPeer: replyOK, Async: true},
+	{Spec: &slaveofSpec, Run: replicaof, ForPeer: replyOK, Async: true},
 	{Spec: &ImportSpec, Run: troupeImport},
 }
 
 // nothingHere is another node's part of REPLICAOF: the catalog tells it all.
-func nothingHere(_ *session.Server, _ [][]byte, w *reply.Writer) { w.OK() }
+func replyOK(_ *session.Server, _ [][]byte, w *reply.Writer) { w.OK() }
 
 var replicaofSpec = command.Spec{
 	Name:       "replicaof",
@@ -77,7 +77,7 @@ const (
 	errSentinel    reply.Error = "ERR Sentinel cannot reconfigure this cluster, which handles its own failover."
 )
 
-func of(s *session.Session) *Importer { return s.Server.Importer.(*Importer) }
+func importerOf(s *session.Session) *Importer { return s.Server.Importer.(*Importer) }
 
 // sentinelName matches the name that Sentinel gives the connection on which it reconfigures a server.
 var sentinelName = regexp.MustCompile(`^sentinel-[0-9a-f]{8}-cmd$`)
@@ -86,30 +86,30 @@ var sentinelName = regexp.MustCompile(`^sentinel-[0-9a-f]{8}-cmd$`)
 func requester(s *session.Session) string { return "user " + s.User.Name + " at " + s.Conn.Remote }
 
 func replicaof(s *session.Session, r *session.LocalCall) {
-	im, client := of(s), requester(s)
+	im, requestedBy := importerOf(s), requester(s)
 	port, ok := num.ParseInt(r.Args[2])
 	u := &url.URL{Scheme: "redis", Host: net.JoinHostPort(reply.Text(r.Args[1]), string(r.Args[2]))}
 	switch m := im.master(); {
-	case s.Port.Cluster:
+	case s.Port.ClusterMode:
 		r.Out.Error(errClusterPort)
 	case sentinelName.MatchString(s.Name):
 		// Sentinel may know this address from a Redis server that had it before.
-		im.Log.Warn("refused REPLICAOF from Sentinel, run SENTINEL RESET or SENTINEL REMOVE there", "client", client)
+		im.Log.Warn("refused REPLICAOF from Sentinel, run SENTINEL RESET or SENTINEL REMOVE there", "client", requestedBy)
 		r.Out.Error(errSentinel)
 	case engine.IsKeyword(r.Args[1], "NO") && engine.IsKeyword(r.Args[2], "ONE"):
-		later(s, r, func() error { return im.replace("") }, (*reply.Writer).OK)
+		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)
 	case !ok || port < 0 || port > math.MaxUint16:
 		r.Out.Error(errPort)
-	case m != nil && m.StateAt(s.Server) == session.MasterUp && m.Host == u.Hostname() && m.Port == int(port):
+	case m != nil && m.EffectiveState(s.Server) == session.UpstreamUp && m.Host == u.Hostname() && m.Port == int(port):
 		r.Out.Simple("OK Already connected to specified master")
 	default:
-		later(s, r, func() error { return im.follow(u, client) }, (*reply.Writer).OK)
+		runAsync(s, r, func() error { return im.follow(u, requestedBy) }, (*reply.Writer).OK)
 	}
 }
 
 // later does work on a goroutine of its own, and then replies with its error, or by write.
-func later(s *session.Session, r *session.LocalCall, work func() error, write func(*reply.Writer)) {
-	r.Later(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
+func runAsync(s *session.Session, r *session.LocalCall, work func() error, write func(*reply.Writer)) {
+	r.Async(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
 		if err, failed := result.(error); failed {
 			text := strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "ERR ")
 			r.Out.Error(s.Server.Suggest(reply.Error("ERR " + text)))
@@ -121,11 +121,11 @@ func later(s *session.Session, r *session.LocalCall, work func() error, write fu
 
 // troupeImport replies with a Status as JSON.
 func troupeImport(s *session.Session, r *session.LocalCall) {
-	im, action, args := of(s), strings.ToLower(string(r.Args[2])), words.Clone(r.Args[3:])
-	client := requester(s)
+	im, action, args := importerOf(s), strings.ToLower(string(r.Args[2])), words.Clone(r.Args[3:])
+	requestedBy := requester(s)
 	var text []byte
-	later(s, r, func() error {
-		st, err := im.act(action, args, client)
+	runAsync(s, r, func() error {
+		st, err := im.runAction(action, args, requestedBy)
 		if err == nil {
 			text, err = json.Marshal(st)
 		}
@@ -133,7 +133,7 @@ func troupeImport(s *session.Session, r *session.LocalCall) {
 	}, func(w *reply.Writer) { w.Bulk(text) })
 }
 
-func (im *Importer) act(action string, args [][]byte, client string) (Status, error) {
+func (im *Importer) runAction(action string, args [][]byte, requestedBy string) (Status, error) {
 	switch {
 	case len(args) == 1 && action == "data":
 		return im.receive(args[0])
@@ -142,21 +142,21 @@ func (im *Importer) act(action string, args [][]byte, client string) (Status, er
 		if err != nil {
 			return Status{}, err
 		}
-		v, err := newOrigin(im.Server, u).look(im.ctx, nil)
+		v, err := newDialer(im.Server, u).inspect(im.ctx, nil)
 		if err != nil {
 			return Status{}, err
 		}
 		if action == "look" {
 			return Status{Phase: None, Source: v.Source}, nil
 		}
-		return Status{Phase: Connecting, Source: v.Source}, im.follow(u, client)
+		return Status{Phase: Connecting, Source: v.Source}, im.follow(u, requestedBy)
 	case len(args) > 0:
 	case action == "files":
-		return Status{Phase: Connecting}, im.follow(nil, client)
-	case action == askStop:
-		return Status{Phase: None}, im.replace("")
-	case action == askStatus, action == askCheck, action == askSwitch:
-		return im.ask(action)
+		return Status{Phase: Connecting}, im.follow(nil, requestedBy)
+	case action == opStop:
+		return Status{Phase: None}, im.setMaster("")
+	case action == opStatus, action == opCheck, action == opSwitch:
+		return im.callJobNode(action)
 	}
 	return Status{}, reply.ErrSyntax
 }

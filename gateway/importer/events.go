@@ -32,9 +32,9 @@ func (im *Importer) TakeEvents() (events []string) {
 
 // announce logs a change of what the cluster follows, and records it as a cluster event. Every node does so, and no
 // data is removed before all nodes that are up have seen the loading state.
-func (im *Importer) announce(before, now *session.Master) {
+func (im *Importer) announce(before, now *session.Upstream) {
 	if before != nil && (now == nil || now.ID != before.ID) {
-		if before.State == session.MasterLoading && before.URL != "" {
+		if before.State == session.UpstreamLoading && before.URL != "" {
 			im.Log.Error("import ended while loading, the data is incomplete", "source", before.Address())
 			im.events.add("The import from %s ended while loading, so the data is incomplete", before.Address())
 		} else {
@@ -50,7 +50,7 @@ func (im *Importer) announce(before, now *session.Master) {
 		im.Log.Warn("import started, clients cannot write", "source", now.Address(), "requested_by", now.RequestedBy)
 		im.events.add("An import from %s started, requested by %s", now.Address(), now.RequestedBy)
 	}
-	if now.State == session.MasterLoading && (before == nil || before.State != session.MasterLoading) {
+	if now.State == session.UpstreamLoading && (before == nil || before.State != session.UpstreamLoading) {
 		im.Log.Warn("replacing all data", "source", now.Address(), "requested_by", now.RequestedBy)
 		im.events.add("All data is being replaced by that of %s", now.Address())
 	}

@@ -34,7 +34,7 @@ const (
 
 // topology is what an import has learned about the replicas and Sentinels of a source that is not a Redis Cluster.
 // Replicas are never forgotten, because a master stops listing a replica once that has been promoted.
-type topology struct {
+type failoverInfo struct {
 	mu       sync.Mutex
 	replicas []string
 	hellos   map[string]hello // the latest one of each Sentinel, by its address
@@ -47,7 +47,7 @@ type hello struct {
 }
 
 // addReplicas remembers replicas, and returns all known ones.
-func (t *topology) addReplicas(addrs []string) []string {
+func (t *failoverInfo) addReplicas(addrs []string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, addr := range addrs {
@@ -59,7 +59,7 @@ func (t *topology) addReplicas(addrs []string) []string {
 }
 
 // observe records a command of the replication stream if it is an announcement of a Sentinel.
-func (t *topology) observe(args [][]byte) {
+func (t *failoverInfo) observe(args [][]byte) {
 	if len(args) != 3 || string(args[1]) != helloChannel || !engine.IsKeyword(args[0], "PUBLISH") ||
 		len(args[2]) > maxHelloBytes {
 		return
@@ -81,7 +81,7 @@ func (t *topology) observe(args [][]byte) {
 }
 
 // announcements returns the latest announcement of each Sentinel that has sent one after the given time.
-func (t *topology) announcements(after time.Time) map[string]hello {
+func (t *failoverInfo) announcements(after time.Time) map[string]hello {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	found := maps.Clone(t.hellos)
@@ -111,7 +111,7 @@ func parsePairs(text, separator string) map[string]string {
 }
 
 // clusterReplicas returns the addresses of the replicas of a Redis Cluster node, including disconnected ones.
-func (s *server) clusterReplicas() (addrs []string, err error) {
+func (s *sourceConn) clusterReplicas() (addrs []string, err error) {
 	const nodeID, address, master = 0, 1, 3 // columns of CLUSTER NODES
 	id, err := s.do("CLUSTER", "MYID")
 	if err != nil {
@@ -127,22 +127,22 @@ func (s *server) clusterReplicas() (addrs []string, err error) {
 }
 
 // checkSentinels returns an error unless the Sentinels that monitor the master, if any, still name it as the master.
-func (m *oldMaster) checkSentinels(ctx context.Context) error {
+func (m *sourceMaster) checkSentinels(ctx context.Context) error {
 	if m.link.layout != "" {
 		return nil
 	}
-	known, began := &m.link.job.topology, time.Now()
+	known, began := &m.link.job.failover, time.Now()
 	own := []string{m.addr, m.socket.RemoteAddr().String()}
 	clients, err := m.do("CLIENT", "LIST", "TYPE", "pubsub")
-	if err != nil && !refused(err) {
+	if err != nil && !isErrorReply(err) {
 		return err
 	}
 	connected := 0
 	for line := range strings.Lines(clients) {
-		client := parsePairs(strings.TrimSpace(line), " ")
-		if strings.HasPrefix(client["name"], "sentinel-") && strings.HasSuffix(client["name"], "-pubsub") {
+		fields := parsePairs(strings.TrimSpace(line), " ")
+		if strings.HasPrefix(fields["name"], "sentinel-") && strings.HasSuffix(fields["name"], "-pubsub") {
 			connected++
-			own = append(own, client["laddr"])
+			own = append(own, fields["laddr"])
 		}
 	}
 	expected := connected
@@ -151,8 +151,8 @@ func (m *oldMaster) checkSentinels(ctx context.Context) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	silent := until(wait, func() bool { return len(known.announcements(began)) >= expected }) != nil
-	if silent && connected > 0 && len(known.announcements(began)) == 0 {
+	timedOut := waitUntil(wait, func() bool { return len(known.announcements(began)) >= expected }) != nil
+	if timedOut && connected > 0 && len(known.announcements(began)) == 0 {
 		return fmt.Errorf("no Sentinel has confirmed that %s is still the master: try again, or stop the Sentinels", m.addr)
 	}
 	replicas := known.addReplicas(nil)
@@ -180,20 +180,20 @@ func resolvesTo(ctx context.Context, addr string, addrs []string) bool {
 
 // oldReplica is a present or former replica of a master of the source during a switch.
 type sourceReplica struct {
-	addr     string
-	attached bool     // the master lists it as connected
-	conn     *server  // nil unless the server at addr is known to replicate the master
-	was      []string // its values of closing, once the switch has begun to change them
-	blocked  bool
+	addr        string
+	attached    bool        // the master lists it as connected
+	conn        *sourceConn // nil unless the server at addr is known to replicate the master
+	savedConfig []string    // its values of closing, once the switch has begun to change them
+	blocked     bool
 }
 
 // eachReplica calls f for all replicas of the master concurrently.
-func (m *oldMaster) eachReplica(f func(*sourceReplica) error) error {
+func (m *sourceMaster) eachReplica(f func(*sourceReplica) error) error {
 	return concurrently(m.replicas, f)
 }
 
 // findReplicas connects to the master's replicas, and returns an error if one of them has been promoted.
-func (m *oldMaster) findReplicas(ctx context.Context) error {
+func (m *sourceMaster) findReplicas(ctx context.Context) error {
 	info, err := m.info("replication")
 	if err != nil {
 		return err
@@ -201,7 +201,7 @@ func (m *oldMaster) findReplicas(ctx context.Context) error {
 	attached := listedReplicas(info)
 	var addrs []string
 	if m.link.layout == "" {
-		addrs = m.link.job.topology.addReplicas(attached)
+		addrs = m.link.job.failover.addReplicas(attached)
 	} else if addrs, err = m.clusterReplicas(); err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (m *oldMaster) findReplicas(ctx context.Context) error {
 		m.replicas = append(m.replicas, sourceReplica{addr: addr, attached: slices.Contains(attached, addr)})
 	}
 	return m.eachReplica(func(r *sourceReplica) error {
-		s, err := m.link.origin.dial(ctx, r.addr)
+		s, err := m.link.dialer.dial(ctx, r.addr)
 		if err != nil {
 			return nil // The result of the switch names the replica.
 		}
@@ -223,7 +223,7 @@ func (m *oldMaster) findReplicas(ctx context.Context) error {
 
 // checkReplica reports whether s replicates the master, and returns an error if it shows that there was a failover.
 // Neither is the case if s does not answer, or if the replica's address leads to an unrelated server from here.
-func (m *oldMaster) checkReplica(r *sourceReplica, s *server) (follows bool, failover error) {
+func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bool, failover error) {
 	info, err := s.info("replication")
 	if err != nil {
 		return false, nil
@@ -244,41 +244,41 @@ func (m *oldMaster) checkReplica(r *sourceReplica, s *server) (follows bool, fai
 }
 
 // blockReplicas makes the replicas refuse writes if they are ever promoted, and checks that none has been so far.
-func (m *oldMaster) blockReplicas() error {
+func (m *sourceMaster) blockReplicas() error {
 	return m.eachReplica(func(r *sourceReplica) error {
 		if r.conn == nil {
 			return nil
 		}
 		var err error
-		if r.was = r.conn.readClosing(); r.was != nil {
-			err = r.conn.setClosing(nil)
+		if r.savedConfig = r.conn.readWriteBlockConfig(); r.savedConfig != nil {
+			err = r.conn.setWriteBlockConfig(nil)
 		}
 		follows, failover := m.checkReplica(r, r.conn)
-		r.blocked = r.was != nil && err == nil && follows
+		r.blocked = r.savedConfig != nil && err == nil && follows
 		return failover
 	})
 }
 
 // reopenReplicas undoes blockReplicas.
-func (m *oldMaster) unblockReplicas() error {
+func (m *sourceMaster) unblockReplicas() error {
 	return m.eachReplica(func(r *sourceReplica) error {
-		if r.was == nil {
+		if r.savedConfig == nil {
 			return nil
 		}
-		s, err := m.link.origin.dial(context.Background(), r.addr)
+		s, err := m.link.dialer.dial(context.Background(), r.addr)
 		if err != nil {
 			return err
 		}
 		defer s.close()
-		return s.setClosing(r.was)
+		return s.setWriteBlockConfig(r.savedConfig)
 	})
 }
 
 // reopenAll lets the master and its replicas accept writes again.
-func (m *oldMaster) reopenAll() error { return errors.Join(m.reopen(), m.unblockReplicas()) }
+func (m *sourceMaster) unblockAll() error { return errors.Join(m.unblockWrites(), m.unblockReplicas()) }
 
 // shutdownAdvice tells the user what could still make the source accept writes after a switch.
-func (all oldMasters) shutdownAdvice() string {
+func (all sourceMasters) shutdownAdvice() string {
 	var blocked, open []string
 	monitored := false
 	for _, m := range all {

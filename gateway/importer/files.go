@@ -18,12 +18,12 @@ import (
 )
 
 // uploadIdle is how long a client that sends files may be silent.
-const uploadIdle = time.Minute
+const uploadIdleTimeout = time.Minute
 
 // loadPoll is how long a client that has sent all of its files waits for the job, before it is told how far that is.
-const loadPoll = 250 * time.Millisecond
+const loadPollInterval = 250 * time.Millisecond
 
-var errSilentClient = errors.New("the client that was sending files has gone")
+var errUploadTimeout = errors.New("the client that was sending files has gone")
 
 // maxFileList is how many bytes the list of files at the start of an upload may have.
 const maxFileList = 1 << 20
@@ -51,8 +51,8 @@ func (u *upload) Read(b []byte) (int, error) {
 		select {
 		case u.rest = <-u.chunks:
 			u.ended = len(u.rest) == 0
-		case <-time.After(uploadIdle):
-			return 0, errSilentClient
+		case <-time.After(uploadIdleTimeout):
+			return 0, errUploadTimeout
 		case <-u.ctx.Done():
 			return 0, context.Cause(u.ctx)
 		}
@@ -68,7 +68,7 @@ func (u *upload) Read(b []byte) (int, error) {
 // receive gives the job the next bytes of its files. After the last, which are none, it waits for the job's end, but
 // at most for loadPoll. The client repeats that until the job is done.
 func (im *Importer) receive(chunk []byte) (Status, error) {
-	j, err := im.present()
+	j, err := im.currentJob()
 	if err != nil {
 		j = im.job.Load() // it may have failed since the last bytes
 	}
@@ -78,16 +78,16 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 	if len(chunk) > 0 || !j.upload.sentAll.Swap(true) {
 		select {
 		case j.upload.chunks <- chunk:
-		case <-j.ended:
+		case <-j.done:
 		}
 	}
 	if len(chunk) == 0 {
 		select {
-		case <-j.ended:
-		case <-time.After(loadPoll):
+		case <-j.done:
+		case <-time.After(loadPollInterval):
 		}
 	}
-	st := j.report()
+	st := j.currentStatus()
 	if st.Phase == Failed {
 		return st, errors.New(st.Problem)
 	}
@@ -98,20 +98,20 @@ func (im *Importer) receive(chunk []byte) (Status, error) {
 func (j *job) readFiles() error {
 	err := j.replaceByUpload()
 	node := j.Importer.ctx // the job's own context ends with the setting
-	if unwanted := j.wanted(node); unwanted != nil {
-		return cmp.Or(err, unwanted)
+	if inactiveErr := j.checkActive(node); inactiveErr != nil {
+		return cmp.Or(err, inactiveErr)
 	}
 	switch m := j.Importer.master(); {
 	case err == nil:
-	case m != nil && m.State == session.MasterLoading: // a part of the data must not pass for all of it
-		if failed := j.empty(nil); failed != nil {
+	case m != nil && m.State == session.UpstreamLoading: // a part of the data must not pass for all of it
+		if failed := j.flushAll(nil); failed != nil {
 			return errors.Join(err, failed)
 		}
 		err = fmt.Errorf("%w; the cluster is empty now", err)
 	default:
 		err = fmt.Errorf("%w; the cluster's data is unchanged", err)
 	}
-	return errors.Join(err, j.set(node, settings.Master, ""))
+	return errors.Join(err, j.setClusterSetting(node, settings.Upstream, ""))
 }
 
 func (j *job) replaceByUpload() error {
@@ -120,7 +120,7 @@ func (j *job) replaceByUpload() error {
 		return err
 	}
 	defer to.close()
-	files, err := newStaged(j)
+	files, err := newStagedData(j)
 	if err != nil {
 		return err
 	}
@@ -130,12 +130,12 @@ func (j *job) replaceByUpload() error {
 	}
 	loadRDB := func(in io.Reader) (*rdb.Summary, error) { return load(j.ctx, to, in, true) }
 	apply := func(b *batch) error {
-		if err := j.wanted(j.ctx); err != nil {
+		if err := j.checkActive(j.ctx); err != nil {
 			return err
 		}
 		return to.apply(b, boundary{}, b.ends[len(b.ends)-1])
 	}
-	return j.replaceData(j.ctx, []*staged{files}, func() error { return readUpload(to, files.replay(), loadRDB, apply) })
+	return j.replaceData(j.ctx, []*stagedData{files}, func() error { return readUpload(to, files.replay(), loadRDB, apply) })
 }
 
 // IsRDB tells by its first bytes whether a file is an RDB file, or an AOF that begins with one.
@@ -211,7 +211,7 @@ func (r *uploadReader) readFile(file io.Reader, last bool) error {
 		r.snapshots++
 		in = bufio.NewReader(io.MultiReader(bytes.NewReader(sum.Rest), in))
 	}
-	for commands := (&batches{in: in, wants: r.to.admits, missingDB: &r.to.missingDB}); ; {
+	for commands := (&batchReader{in: in, filter: r.to.checkAllowed, missingDB: &r.to.missingDB}); ; {
 		b, err := commands.next()
 		if len(b.ends) > 0 {
 			r.writes += b.ends[len(b.ends)-1].writes
@@ -228,7 +228,7 @@ func (r *uploadReader) readFile(file io.Reader, last bool) error {
 		case r.to.job.Server.Config.Value("aof-load-truncated") != "yes":
 			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
 		default:
-			r.to.job.note(func(s *Status) { s.Note = "The AOF ends within a command or a transaction, which was left out." })
+			r.to.job.updateStatus(func(s *Status) { s.Note = "The AOF ends within a command or a transaction, which was left out." })
 			return nil
 		}
 	}

@@ -24,11 +24,11 @@ import (
 
 const (
 	// catalogWait is how long the catalog and the nodes have to take a setting: longer than an election takes.
-	catalogWait = 15 * time.Second
+	catalogTimeout = 15 * time.Second
 	// rollbackWait is how long a request to stop waits for the node that runs the import to restore the previous data.
-	rollbackWait = 10 * time.Minute
+	rollbackTimeout = 10 * time.Minute
 	// lookAgain is the pause between two looks at something that is about to happen.
-	lookAgain = time.Millisecond
+	pollInterval = time.Millisecond
 )
 
 // Node is what an Importer needs of its node.
@@ -43,20 +43,20 @@ type Node struct {
 // Importer runs the job that the cluster's settings give its node, if any, and steers those of other nodes.
 type Importer struct {
 	Node
-	ctx     context.Context // ends with the node
-	cancel  context.CancelFunc
-	changed chan struct{}
-	running sync.WaitGroup
-	job     atomic.Pointer[job] // the last one
-	follows *session.Master     // as of the last Changed
-	events  eventQueue
+	ctx        context.Context // ends with the node
+	cancel     context.CancelFunc
+	changed    chan struct{}
+	running    sync.WaitGroup
+	job        atomic.Pointer[job] // the last one
+	lastMaster *session.Upstream   // as of the last Changed
+	events     eventQueue
 }
 
 // New returns the Importer of a node whose streams to other nodes are not open yet. Stop must follow.
 func New(n Node) *Importer {
 	im := &Importer{Node: n, changed: make(chan struct{}, 1)}
 	im.ctx, im.cancel = context.WithCancel(context.Background())
-	n.Server.PeerNet.Listen(topic, im.hear)
+	n.Server.PeerNet.Listen(topic, im.handlePeerMessage)
 	n.Server.Importer = im
 	return im
 }
@@ -65,7 +65,7 @@ func New(n Node) *Importer {
 func (im *Importer) Start() {
 	im.running.Go(func() {
 		for im.ctx.Err() == nil {
-			im.obey()
+			im.reconcile()
 			select {
 			case <-im.changed:
 			case <-im.ctx.Done():
@@ -83,11 +83,11 @@ func (im *Importer) Stop() {
 // Changed tells that settings have changed. It does not block, and calls must not overlap.
 func (im *Importer) Changed() {
 	m := im.master()
-	if m != nil && (im.follows == nil || m.State == session.MasterLoading) {
+	if m != nil && (im.lastMaster == nil || m.State == session.UpstreamLoading) {
 		im.Server.UnblockForImport()
 	}
-	im.announce(im.follows, m)
-	im.follows = m
+	im.announce(im.lastMaster, m)
+	im.lastMaster = m
 	select {
 	case im.changed <- struct{}{}:
 	default:
@@ -106,9 +106,9 @@ func (im *Importer) Offset() (sum int64) {
 	return sum
 }
 
-func (im *Importer) master() *session.Master { return im.Server.Limits.Load().Master }
+func (im *Importer) master() *session.Upstream { return im.Server.Limits.Load().Upstream }
 
-func (im *Importer) obey() {
+func (im *Importer) reconcile() {
 	m, j := im.master(), im.job.Load()
 	if j != nil {
 		if m != nil && m.ID == j.master.ID {
@@ -124,10 +124,10 @@ func (im *Importer) obey() {
 }
 
 // set changes a setting of the cluster, and returns when all nodes that are up obey it.
-func (im *Importer) set(ctx context.Context, name, value string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, catalogWait, errors.New("not all nodes answer: see `troupe cluster status`"))
+func (im *Importer) setClusterSetting(ctx context.Context, name, value string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout, errors.New("not all nodes answer: see `troupe cluster status`"))
 	defer cancel()
-	catalog, ok := im.Server.Cluster.(session.Settings)
+	catalog, ok := im.Server.Cluster.(session.ClusterSettings)
 	if !ok {
 		return im.Server.Config.Adopt([]string{name, value})
 	}
@@ -135,22 +135,22 @@ func (im *Importer) set(ctx context.Context, name, value string) error {
 		return err
 	}
 	lags := func(n directory.MemberNumber) bool {
-		_, err := im.askNode(ctx, n, question{What: askObeys, Name: name, Value: value})
+		_, err := im.callNode(ctx, n, peerRequest{What: opConfirmSetting, Name: name, Value: value})
 		return err != nil
 	}
-	return until(ctx, func() bool {
-		return im.Server.Config.Value(name) == value && !slices.ContainsFunc(im.Server.Others(), lags)
+	return waitUntil(ctx, func() bool {
+		return im.Server.Config.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), lags)
 	})
 }
 
 // follow makes the cluster follow a source, in place of any other; nil: files that a client sends.
 // client describes who asked for it.
-func (im *Importer) follow(u *url.URL, client string) error {
+func (im *Importer) follow(u *url.URL, requestedBy string) error {
 	d := im.Server.Env.Topology.Load()
-	if d.MixedVersions && slices.ContainsFunc(im.Server.Others(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, replicaofSpec.Number) }) {
+	if d.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, replicaofSpec.Number) }) {
 		return saga.ErrUnsupported
 	}
-	m := session.Master{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: client}
+	m := session.Upstream{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: requestedBy}
 	if u != nil {
 		m.URL, m.Host = u.String(), u.Hostname()
 		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has checked it
@@ -159,30 +159,30 @@ func (im *Importer) follow(u *url.URL, client string) error {
 	if err != nil {
 		return err
 	}
-	return im.replace(string(text))
+	return im.setMaster(string(text))
 }
 
 // replace ends the present job, and then sets what the cluster follows; "": nothing.
-func (im *Importer) replace(master string) error {
+func (im *Importer) setMaster(master string) error {
 	if im.master() == nil && master == "" {
 		return nil
 	}
 	// A node that does not answer stops when it learns of the setting, or its lease ends. But one that is stopped while
 	// it loads restores the previous data first, which can take longer than a peer waits for an answer.
-	ctx, cancel := context.WithTimeout(im.ctx, rollbackWait)
+	ctx, cancel := context.WithTimeout(im.ctx, rollbackTimeout)
 	defer cancel()
-	_ = until(ctx, func() bool {
-		_, err := im.ask(askStop)
+	_ = waitUntil(ctx, func() bool {
+		_, err := im.callJobNode(opStop)
 		m := im.master()
-		return err == nil || m == nil || m.State != session.MasterLoading || m.Orphaned(im.Server) || im.Server.Fenced()
+		return err == nil || m == nil || m.State != session.UpstreamLoading || m.Orphaned(im.Server) || im.Server.Fenced()
 	})
-	return im.set(im.ctx, settings.Master, master)
+	return im.setClusterSetting(im.ctx, settings.Upstream, master)
 }
 
 // until waits until ready is true.
-func until(ctx context.Context, ready func() bool) error {
+func waitUntil(ctx context.Context, ready func() bool) error {
 	for !ready() {
-		if err := sleep(ctx, lookAgain); err != nil {
+		if err := sleep(ctx, pollInterval); err != nil {
 			return err
 		}
 	}

@@ -13,35 +13,35 @@ import (
 
 // firstRetry and lastRetry are the shortest and the longest pause before a source is tried again.
 const (
-	firstRetry = 50 * time.Millisecond
-	lastRetry  = 2 * time.Second
+	minRetryDelay = 50 * time.Millisecond
+	maxRetryDelay = 2 * time.Second
 )
 
 var errStopped = errors.New("the import was stopped")
 
 // fatal is an error that would come again, so the job does not try.
-type fatal struct{ error }
+type fatalError struct{ error }
 
 // job is one import.
 type job struct {
 	*Importer
-	master  *session.Master
+	master  *session.Upstream
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	ended   chan struct{}
+	done    chan struct{}
 	upload  *upload                 // nil: the source is a server
 	attempt atomic.Pointer[attempt] // nil: there is none just now
 	busy    sync.Mutex              // is held by a check or a switch
 
-	topology topology
+	failover failoverInfo
 
 	mu     sync.Mutex
 	status Status
 }
 
-func newJob(im *Importer, m *session.Master) *job {
-	j := &job{Importer: im, master: m, ended: make(chan struct{}), status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
-	j.status.Unchanged = m.State != session.MasterLoading
+func newJob(im *Importer, m *session.Upstream) *job {
+	j := &job{Importer: im, master: m, done: make(chan struct{}), status: Status{Phase: Connecting, Source: Source{Address: m.Address()}}}
+	j.status.Unchanged = m.State != session.UpstreamLoading
 	j.ctx, j.cancel = context.WithCancelCause(im.ctx)
 	if m.URL == "" {
 		j.upload = &upload{ctx: j.ctx, chunks: make(chan []byte)}
@@ -52,36 +52,36 @@ func newJob(im *Importer, m *session.Master) *job {
 // stop returns when the job changes nothing any more.
 func (j *job) stop() {
 	j.cancel(errStopped)
-	<-j.ended
+	<-j.done
 }
 
-func (j *job) note(change func(*Status)) {
+func (j *job) updateStatus(change func(*Status)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	change(&j.status)
 }
 
-func (j *job) report() Status {
+func (j *job) currentStatus() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.status
 }
 
 func (j *job) run() {
-	defer close(j.ended)
+	defer close(j.done)
 	run := j.followSource
 	if j.upload != nil {
 		run = j.readFiles
 	}
 	err := run()
 	if err == nil {
-		j.note(func(s *Status) { s.Phase = Done })
+		j.updateStatus(func(s *Status) { s.Phase = Done })
 		return
 	}
 	if j.ctx.Err() == nil {
 		j.Log.Error("the import has failed", "source", j.master.Address(), "why", err)
 	}
-	j.note(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
+	j.updateStatus(func(s *Status) { s.Phase, s.Problem = Failed, err.Error() })
 }
 
 // followSource makes one attempt after the other.
@@ -90,14 +90,14 @@ func (j *job) followSource() error {
 	if err != nil {
 		return err
 	}
-	j.disconnected() // an earlier process may have had the link
-	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
-		err = j.runAttempt(newOrigin(j.Server, u))
+	j.publishLinkDown() // an earlier process may have had the link
+	for pause := minRetryDelay; ; pause = min(2*pause, maxRetryDelay) {
+		err = j.runAttempt(newDialer(j.Server, u))
 		if j.ctx.Err() != nil {
 			return context.Cause(j.ctx)
 		}
-		j.interrupted(err)
-		if j.disconnected(); errors.As(err, &fatal{}) {
+		j.recordInterruption(err)
+		if j.publishLinkDown(); errors.As(err, &fatalError{}) {
 			return err
 		}
 		if err := sleep(j.ctx, pause); err != nil {
@@ -107,15 +107,15 @@ func (j *job) followSource() error {
 }
 
 // disconnected tells all nodes that the link is not up any more. If that fails it is tried again after the next attempt.
-func (j *job) disconnected() {
-	if m := j.Importer.master(); m != nil && m.State == session.MasterUp {
-		_ = j.publish(j.ctx, session.MasterDown)
+func (j *job) publishLinkDown() {
+	if m := j.Importer.master(); m != nil && m.State == session.UpstreamUp {
+		_ = j.publish(j.ctx, session.UpstreamDown)
 	}
 }
 
 // interrupted notes why the job connects again.
-func (j *job) interrupted(err error) {
-	j.note(func(s *Status) {
+func (j *job) recordInterruption(err error) {
+	j.updateStatus(func(s *Status) {
 		if s.Problem != err.Error() {
 			j.Log.Warn("the import is interrupted", "source", s.Source.Address, "why", err)
 		}
@@ -125,19 +125,19 @@ func (j *job) interrupted(err error) {
 
 // publish tells all nodes the state of the link. It fails unless the cluster still wants this job. The value is a new one each
 // time, so when this node has it, it also has all that the catalog said before: a node that starts with old settings does no harm.
-func (j *job) publish(ctx context.Context, state session.MasterState) error {
-	if err := j.wanted(ctx); err != nil {
+func (j *job) publish(ctx context.Context, state session.UpstreamState) error {
+	if err := j.checkActive(ctx); err != nil {
 		return err
 	}
-	if err := j.set(ctx, settings.MasterState, j.master.ID+" "+string(state)+" "+nonce()); err != nil {
+	if err := j.setClusterSetting(ctx, settings.UpstreamState, j.master.ID+" "+string(state)+" "+nonce()); err != nil {
 		return err
 	}
-	return j.wanted(ctx)
+	return j.checkActive(ctx)
 }
 
 // wanted waits until the node is in touch with the catalog, and returns an error if the cluster has ended the job.
-func (j *job) wanted(ctx context.Context) error {
-	if err := until(ctx, func() bool { return !j.Server.Fenced() }); err != nil {
+func (j *job) checkActive(ctx context.Context) error {
+	if err := waitUntil(ctx, func() bool { return !j.Server.Fenced() }); err != nil {
 		return err
 	}
 	if m := j.Importer.master(); m == nil || m.ID != j.master.ID {

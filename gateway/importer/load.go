@@ -23,7 +23,7 @@ const (
 )
 
 // Programs are the commands of this package that run as sagas.
-var Programs = []saga.Command{{Spec: &bringSpec, Run: bring, Dynamic: true}}
+var Programs = []saga.Command{{Spec: &bringSpec, Run: runBring, Dynamic: true}}
 
 // ~bring <shard> <operations> gives a shard keys of a snapshot. As a saga it finds the shard wherever that is, and the keys reach
 // the log and the copies as any change does.
@@ -32,7 +32,7 @@ var bringSpec = command.Spec{
 	Flags: command.Write | command.Internal, Route: command.RouteSaga,
 }
 
-func bring(t *saga.Tx) {
+func runBring(t *saga.Tx) {
 	index, _ := num.ParseInt(t.Args[1])
 	t.DoAndReply([]saga.Step{{Cmd: t.Find("~import"), Args: t.Args[1:], Shard: int(index)}})
 }
@@ -74,19 +74,19 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Su
 	for i := range queues {
 		queues[i] = make(chan func() error, loaderQueue)
 		all.Go(func() {
-			for give := range queues[i] {
-				if err := give(); err != nil {
+			for send := range queues[i] {
+				if err := send(); err != nil {
 					fail(err)
 				}
 			}
 		})
 	}
 	o := rdbOptions(j.Server, func(index int, ops []byte) ([]byte, error) {
-		queues[index%loaders] <- func() error { return give(ctx, j, index, ops, incoming) }
+		queues[index%loaders] <- func() error { return sendOps(ctx, j, index, ops, incoming) }
 		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
 	})
 	if incoming {
-		o.Progress = func(keys int) { j.note(func(s *Status) { s.Keys += int64(keys) }) }
+		o.Progress = func(keys int) { j.updateStatus(func(s *Status) { s.Keys += int64(keys) }) }
 	}
 	sum, err := rdb.Read(in, o)
 	for _, q := range queues {
@@ -96,30 +96,30 @@ func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Su
 	return sum, cmp.Or(context.Cause(ctx), err)
 }
 
-var errNoRoom = fatal{errors.New("the keys do not fit into maxmemory: raise it, or add nodes, and import again")}
+var errOutOfMemory = fatalError{errors.New("the keys do not fit into maxmemory: raise it, or add nodes, and import again")}
 
 // hasRoom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
-func hasRoom(srv *session.Server, shard int) bool {
+func hasHeadroom(srv *session.Server, shard int) bool {
 	if primary := srv.Env.Shards[shard].RemotePrimary(); primary != 0 {
 		return srv.HasMemory(primary)
 	}
-	return srv.Scarce(command.DenyOOM) == ""
+	return srv.CheckForwarded(command.DenyOOM) == ""
 }
 
 // give gives a shard operations. With mustFit it fails if the shard's node has reached maxmemory.
-func give(ctx context.Context, j *job, index int, ops []byte, mustFit bool) error {
-	if err := j.wanted(ctx); err != nil {
+func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) error {
+	if err := j.checkActive(ctx); err != nil {
 		return err
 	}
 	srv := j.Server
-	if mustFit && !hasRoom(srv, index) {
-		return errNoRoom
+	if mustFit && !hasHeadroom(srv, index) {
+		return errOutOfMemory
 	}
-	if why := srv.Scarce(command.Write); why != "" {
-		return judge(why)
+	if why := srv.CheckForwarded(command.Write); why != "" {
+		return classifyError(why)
 	}
-	if err := session.Do(j.Importer.ctx, srv, bringSpec.Name, num.AppendInt(nil, int64(index)), ops); err != nil {
-		return judge(err)
+	if err := session.RunProgram(j.Importer.ctx, srv, bringSpec.Name, num.AppendInt(nil, int64(index)), ops); err != nil {
+		return classifyError(err)
 	}
 	log := srv.Env.Log
 	if log == nil {
@@ -127,5 +127,5 @@ func give(ctx context.Context, j *job, index int, ops []byte, mustFit bool) erro
 	}
 	last := log.Last() // as a client's reply would, the next batch waits for the disk and the copies
 	log.Flush()
-	return until(ctx, func() bool { return log.Committed() >= last })
+	return waitUntil(ctx, func() bool { return log.Committed() >= last })
 }

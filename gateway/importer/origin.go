@@ -22,7 +22,7 @@ import (
 )
 
 // answerWait is how long a source has to take a connection, or to answer a command.
-const answerWait = 10 * time.Second
+const replyTimeout = 10 * time.Second
 
 // ParseURL reads redis://[[user]:password@]host[:port], or rediss://… for TLS. The result has a port.
 func ParseURL(text string) (*url.URL, error) {
@@ -42,13 +42,13 @@ func ParseURL(text string) (*url.URL, error) {
 }
 
 // origin is the way to the servers of a source.
-type origin struct {
+type dialer struct {
 	srv  *session.Server
 	url  *url.URL
 	auth []string // the command, nil: none is needed
 }
 
-func newOrigin(srv *session.Server, u *url.URL) *origin {
+func newDialer(srv *session.Server, u *url.URL) *dialer {
 	l := srv.Limits.Load()
 	user, password := l.MasterUser, l.MasterAuth
 	if given, ok := u.User.Password(); ok {
@@ -56,7 +56,7 @@ func newOrigin(srv *session.Server, u *url.URL) *origin {
 	} else if u.User != nil { // as redis-cli reads it
 		user, password = "", u.User.Username()
 	}
-	o := &origin{srv: srv, url: u}
+	o := &dialer{srv: srv, url: u}
 	if user != "" {
 		o.auth = []string{"AUTH", user, password}
 	} else if password != "" {
@@ -66,20 +66,20 @@ func newOrigin(srv *session.Server, u *url.URL) *origin {
 }
 
 // server is a connection to a server of the source.
-type server struct {
-	addr    string
-	socket  net.Conn
-	in      *bufio.Reader
-	timeout time.Duration // of each read
-	forget  func() bool
+type sourceConn struct {
+	addr          string
+	socket        net.Conn
+	in            *bufio.Reader
+	timeout       time.Duration // of each read
+	stopAutoClose func() bool
 }
 
 // dial connects to a server. The connection ends with ctx at the latest.
-func (o *origin) dial(ctx context.Context, addr string) (*server, error) {
-	plain := &net.Dialer{Timeout: answerWait}
+func (o *dialer) dial(ctx context.Context, addr string) (*sourceConn, error) {
+	plain := &net.Dialer{Timeout: replyTimeout}
 	dial := plain.DialContext
 	if o.url.Scheme == "rediss" || o.srv.Config.Value("tls-replication") == "yes" {
-		config, err := certs.Client(o.srv.Config.Value)
+		config, err := certs.ClientConfig(o.srv.Config.Value)
 		if err != nil {
 			return nil, err
 		}
@@ -89,7 +89,7 @@ func (o *origin) dial(ctx context.Context, addr string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &server{addr: addr, socket: socket, timeout: answerWait, forget: context.AfterFunc(ctx, func() { socket.Close() })}
+	s := &sourceConn{addr: addr, socket: socket, timeout: replyTimeout, stopAutoClose: context.AfterFunc(ctx, func() { socket.Close() })}
 	s.in = bufio.NewReader(s)
 	hello := []string{"PING"}
 	if o.auth != nil {
@@ -104,53 +104,55 @@ func (o *origin) dial(ctx context.Context, addr string) (*server, error) {
 	return s, nil
 }
 
-func (s *server) close() {
-	s.forget()
+func (s *sourceConn) close() {
+	s.stopAutoClose()
 	s.socket.Close()
 }
 
 // Read implements io.Reader, for in. The end of the connection is an error like any other.
-func (s *server) Read(b []byte) (int, error) {
+func (s *sourceConn) Read(b []byte) (int, error) {
 	_ = s.socket.SetReadDeadline(time.Now().Add(s.timeout)) // if it fails, so does Read
 	n, err := s.socket.Read(b)
 	if err != nil {
-		err = broken{s.addr, err}
+		err = connError{s.addr, err}
 	}
 	return n, err
 }
 
 // broken is an error of a connection.
-type broken struct {
-	addr string
-	why  error
+type connError struct {
+	addr  string
+	cause error
 }
 
-func (b broken) Error() string { return fmt.Sprintf("the link to %s has broken (%v)", b.addr, b.why) }
+func (b connError) Error() string {
+	return fmt.Sprintf("the link to %s has broken (%v)", b.addr, b.cause)
+}
 
-func (s *server) send(args ...string) error {
+func (s *sourceConn) send(args ...string) error {
 	var w reply.Writer
 	w.Array(len(args))
 	for _, word := range args {
 		w.BulkString(word)
 	}
 	if _, err := s.socket.Write(w.Buf); err != nil {
-		return broken{s.addr, err}
+		return connError{s.addr, err}
 	}
 	return nil
 }
 
 // do sends a command and returns the last text of its reply. An error reply is wrapped as a reply.Error.
-func (s *server) do(args ...string) (text string, err error) {
+func (s *sourceConn) do(args ...string) (text string, err error) {
 	if err = s.send(args...); err == nil {
 		err = readReply(s.in, &text)
 	}
-	if err != nil && !errors.As(err, &broken{}) {
+	if err != nil && !errors.As(err, &connError{}) {
 		err = fmt.Errorf("%s answers %s with: %w", s.addr, args[0], err)
 	}
 	return text, err
 }
 
-func refused(err error) bool { return errors.As(err, new(reply.Error)) }
+func isErrorReply(err error) bool { return errors.As(err, new(reply.Error)) }
 
 // maxReplyText is how many bytes a text may have that is kept of a reply.
 const maxReplyText = 16 << 20

@@ -25,11 +25,11 @@ const (
 
 // The ways in which a key can differ.
 const (
-	missingHere  = "is missing here"
-	onlyHere     = "is only here"
-	otherValue   = "has another value"
-	otherExpiry  = "expires at another time"
-	otherLibrary = "the libraries of functions differ"
+	diffMissing   = "is missing here"
+	diffExtra     = "is only here"
+	diffValue     = "has another value"
+	diffExpiry    = "expires at another time"
+	diffLibraries = "the libraries of functions differ"
 )
 
 // probeKind says what a probe reads.
@@ -100,7 +100,7 @@ func (p probe) sourceRequests(relative bool) []request {
 
 // localRequests returns the commands that the cluster is sent, given the source's replies. The order of a hash or a
 // set differs between servers, so the cluster is asked for the elements that the source has returned.
-func (p probe) localRequests(there []wire.Value, relative bool) []request {
+func (p probe) localRequests(sourceReply []wire.Value, relative bool) []request {
 	requests := p.sourceRequests(relative)
 	if p.kind != probeSet && p.kind != probeHash {
 		return requests
@@ -109,7 +109,7 @@ func (p probe) localRequests(there []wire.Value, relative bool) []request {
 	if p.kind == probeHash {
 		lookup[0], step = "HMGET", 2
 	}
-	page := element(there[1], 1).Elems
+	page := element(sourceReply[1], 1).Elems
 	if len(page) == 0 {
 		return requests[:1]
 	}
@@ -120,69 +120,69 @@ func (p probe) localRequests(there []wire.Value, relative bool) []request {
 }
 
 // difference says how the replies of the source and of the cluster differ, or returns "" if they agree.
-func (p probe) difference(there, here []wire.Value, relative bool) string {
+func (p probe) difference(sourceReply, localReply []wire.Value, relative bool) string {
 	switch {
 	case p.kind == probeKey:
-		return keyDifference(there, here, relative)
+		return keyDifference(sourceReply, localReply, relative)
 	case p.kind == probeLibraries:
-		if !slices.Equal(libraryCodes(there[0]), libraryCodes(here[0])) {
-			return otherLibrary
+		if !slices.Equal(libraryCodes(sourceReply[0]), libraryCodes(localReply[0])) {
+			return diffLibraries
 		}
-	case there[0].Kind == wire.Error || here[0].Kind == wire.Error: // the key was replaced after its type was read
-		if there[0].Kind != here[0].Kind {
-			return otherValue
+	case sourceReply[0].Kind == wire.Error || localReply[0].Kind == wire.Error: // the key was replaced after its type was read
+		if sourceReply[0].Kind != localReply[0].Kind {
+			return diffValue
 		}
-	case !p.samePage(there, here):
-		return otherValue
+	case !p.samePage(sourceReply, localReply):
+		return diffValue
 	}
 	return ""
 }
 
-func keyDifference(there, here []wire.Value, relative bool) string {
-	typeThere, typeHere := string(there[0].Text), string(here[0].Text)
-	expiryThere, expiryHere := integer(there[1]), integer(here[1])
+func keyDifference(sourceReply, localReply []wire.Value, relative bool) string {
+	sourceType, localType := string(sourceReply[0].Text), string(localReply[0].Text)
+	sourceExpiry, localExpiry := integer(sourceReply[1]), integer(localReply[1])
 	now, tolerance := time.Now().UnixMilli(), int64(0)
 	if relative {
 		now, tolerance = 0, expiryTolerance
 	}
-	_, known := probeKinds[typeThere]
+	_, known := probeKinds[sourceType]
 	switch {
-	case typeThere == "none" && (typeHere == "none" || expiryHere >= 0 && expiryHere <= now):
+	case sourceType == "none" && (localType == "none" || localExpiry >= 0 && localExpiry <= now):
 		return "" // the source hides a key that has expired, and the cluster keeps it until the source deletes it
-	case typeThere == "none":
-		return onlyHere
+	case sourceType == "none":
+		return diffExtra
 	case !known:
-		return fmt.Sprintf("has the type %.40q, which cannot be compared", typeThere)
-	case typeHere == "none":
-		return missingHere
-	case typeThere != typeHere:
-		return otherValue
-	case (expiryThere < 0) != (expiryHere < 0) || max(expiryThere-expiryHere, expiryHere-expiryThere) > tolerance:
-		return otherExpiry
+		return fmt.Sprintf("has the type %.40q, which cannot be compared", sourceType)
+	case localType == "none":
+		return diffMissing
+	case sourceType != localType:
+		return diffValue
+	case (sourceExpiry < 0) != (localExpiry < 0) || max(sourceExpiry-localExpiry, localExpiry-sourceExpiry) > tolerance:
+		return diffExpiry
 	}
 	return ""
 }
 
-func (p probe) samePage(there, here []wire.Value) bool {
+func (p probe) samePage(sourceReply, localReply []wire.Value) bool {
 	switch p.kind {
 	case probeString:
-		return slices.EqualFunc(there, here, sameReply) || p.offset == 0 && sameHyperLogLog(there, here)
+		return slices.EqualFunc(sourceReply, localReply, sameReply) || p.offset == 0 && sameHyperLogLog(sourceReply, localReply)
 	case probeSortedSet:
-		return sameReply(there[0], here[0]) && sameScores(there[1].Elems, here[1].Elems)
+		return sameReply(sourceReply[0], localReply[0]) && sameScores(sourceReply[1].Elems, localReply[1].Elems)
 	case probeSet, probeHash:
-		page := element(there[1], 1).Elems
-		return sameReply(there[0], here[0]) && (len(page) == 0 || p.hasAll(page, here[1].Elems))
+		page := element(sourceReply[1], 1).Elems
+		return sameReply(sourceReply[0], localReply[0]) && (len(page) == 0 || p.hasAll(page, localReply[1].Elems))
 	case probeStream:
-		return sameFields(there[0], here[0], "length", "last-generated-id", "max-deleted-entry-id", "entries-added") &&
-			slices.EqualFunc(there[1].Elems, here[1].Elems, func(a, b wire.Value) bool {
+		return sameFields(sourceReply[0], localReply[0], "length", "last-generated-id", "max-deleted-entry-id", "entries-added") &&
+			slices.EqualFunc(sourceReply[1].Elems, localReply[1].Elems, func(a, b wire.Value) bool {
 				return sameFields(a, b, "name", "last-delivered-id", "pending")
 			})
 	case probePending: // Redis replicates neither the time nor the count of a repeated delivery
-		return slices.EqualFunc(there[0].Elems, here[0].Elems, func(a, b wire.Value) bool {
+		return slices.EqualFunc(sourceReply[0].Elems, localReply[0].Elems, func(a, b wire.Value) bool {
 			return sameReply(element(a, 0), element(b, 0)) && sameReply(element(a, 1), element(b, 1))
 		})
 	default:
-		return slices.EqualFunc(there, here, sameReply)
+		return slices.EqualFunc(sourceReply, localReply, sameReply)
 	}
 }
 
@@ -200,25 +200,25 @@ func (p probe) hasAll(page, found []wire.Value) bool {
 }
 
 // next returns the probes that follow from the source's replies.
-func (p probe) next(there []wire.Value) []probe {
+func (p probe) next(sourceReply []wire.Value) []probe {
 	more := false
 	switch p.kind {
 	case probeKey:
-		p.kind, more = probeKinds[string(there[0].Text)]
+		p.kind, more = probeKinds[string(sourceReply[0].Text)]
 	case probeString, probeList, probeSortedSet:
 		step := int64(pageElements)
 		if p.kind == probeString {
 			step = pageBytes
 		}
-		p.offset, p.length = p.offset+step, cmp.Or(p.length, integer(there[0]))
+		p.offset, p.length = p.offset+step, cmp.Or(p.length, integer(sourceReply[0]))
 		more = p.offset < p.length
 	case probeSet, probeHash:
-		p.cursor = string(element(there[1], 0).Text)
+		p.cursor = string(element(sourceReply[1], 0).Text)
 		more = p.cursor != "0" && p.cursor != ""
 	case probeStream:
-		return p.streamProbes(there)
+		return p.streamProbes(sourceReply)
 	case probeEntries, probePending:
-		if page := there[0].Elems; len(page) == pageElements {
+		if page := sourceReply[0].Elems; len(page) == pageElements {
 			p.cursor, more = nextID(string(element(page[len(page)-1], 0).Text))
 		}
 	}
@@ -228,15 +228,15 @@ func (p probe) next(there []wire.Value) []probe {
 	return []probe{p}
 }
 
-func (p probe) streamProbes(there []wire.Value) []probe {
-	last, exists := fields(there[0])["last-generated-id"]
+func (p probe) streamProbes(sourceReply []wire.Value) []probe {
+	last, exists := fields(sourceReply[0])["last-generated-id"]
 	if !exists {
 		return nil
 	}
 	all := []probe{{kind: probeEntries, key: p.key, cursor: "-", lastID: string(last.Text)}}
-	for _, g := range there[1].Elems {
-		if about := fields(g); integer(about["pending"]) > 0 {
-			all = append(all, probe{kind: probePending, key: p.key, group: string(about["name"].Text), cursor: "-", lastID: "+"})
+	for _, g := range sourceReply[1].Elems {
+		if info := fields(g); integer(info["pending"]) > 0 {
+			all = append(all, probe{kind: probePending, key: p.key, group: string(info["name"].Text), cursor: "-", lastID: "+"})
 		}
 	}
 	return all
@@ -274,8 +274,8 @@ func sameScores(a, b []wire.Value) bool {
 }
 
 // sameFields compares the named fields of two replies. It skips those that the source is too old to have.
-func sameFields(there, here wire.Value, names ...string) bool {
-	a, b := fields(there), fields(here)
+func sameFields(sourceReply, localReply wire.Value, names ...string) bool {
+	a, b := fields(sourceReply), fields(localReply)
 	maps.DeleteFunc(a, func(name string, v wire.Value) bool { return !slices.Contains(names, name) || sameReply(v, b[name]) })
 	return len(a) == 0
 }
@@ -313,8 +313,8 @@ func integer(v wire.Value) int64 {
 
 // sameHyperLogLog reports whether two strings are HyperLogLogs with equal registers. Their bytes can still differ,
 // because the encoding depends on hll-sparse-max-bytes and the header caches the last count.
-func sameHyperLogLog(there, here []wire.Value) bool {
-	a, b := registers(string(there[1].Text)), registers(string(here[1].Text))
+func sameHyperLogLog(sourceReply, localReply []wire.Value) bool {
+	a, b := registers(string(sourceReply[1].Text)), registers(string(localReply[1].Text))
 	return a != nil && bytes.Equal(a, b)
 }
 

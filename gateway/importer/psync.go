@@ -20,7 +20,7 @@ import (
 const valkeyVersion = "9.1.0"
 
 // fromScratch is the position of a replica that has nothing.
-var fromScratch = position{"?", -2}
+var noPosition = position{"?", -2}
 
 // noReplication matches the errors of a server that does not know PSYNC or forbids it. Other errors, such as LOADING,
 // NOMASTERLINK or a failed background save, are temporary.
@@ -28,7 +28,7 @@ var noReplication = regexp.MustCompile(`(?i)^NOPERM |^ERR .*(unknown command|uns
 
 // psync connects to a master as a replica that has its stream up to a position. If the master cannot go on from there, full is
 // true, and a snapshot comes that is exact at the returned position.
-func (o *origin) psync(ctx context.Context, addr string, has position) (s *server, at position, full bool, err error) {
+func (o *dialer) psync(ctx context.Context, addr string, from position) (s *sourceConn, at position, full bool, err error) {
 	if s, err = o.dial(ctx, addr); err != nil {
 		return nil, at, false, err
 	}
@@ -38,14 +38,14 @@ func (o *origin) psync(ctx context.Context, addr string, has position) (s *serve
 	_, _ = s.do("REPLCONF", "capa", "eof", "capa", "psync2")
 	_, _ = s.do("REPLCONF", "version", valkeyVersion)
 	s.timeout = o.srv.Limits.Load().Timeout
-	text, err := s.do("PSYNC", has.id, strconv.FormatInt(has.offset+1, 10))
+	text, err := s.do("PSYNC", from.id, strconv.FormatInt(from.offset+1, 10))
 	if why := reply.Error(""); errors.As(err, &why) && noReplication.MatchString(string(why)) {
 		s.close()
-		return nil, at, false, fatal{fmt.Errorf("%w; a live import needs PSYNC and REPLCONF: "+
+		return nil, at, false, fatalError{fmt.Errorf("%w; a live import needs PSYNC and REPLCONF: "+
 			"allow them at the source, or import its RDB file", err)}
 	}
-	if id, resumes := strings.CutPrefix(text, "CONTINUE"); resumes && has != fromScratch {
-		return s, position{cmp.Or(strings.TrimSpace(id), has.id), has.offset}, false, nil
+	if id, resumes := strings.CutPrefix(text, "CONTINUE"); resumes && from != noPosition {
+		return s, position{cmp.Or(strings.TrimSpace(id), from.id), from.offset}, false, nil
 	}
 	if _, unread := fmt.Sscanf(text, "FULLRESYNC %s %d", &at.id, &at.offset); unread != nil {
 		s.close()
@@ -56,8 +56,8 @@ func (o *origin) psync(ctx context.Context, addr string, has position) (s *serve
 
 // keepAlive sends empty lines until ctx ends, because a master drops a replica that is silent for repl-timeout. An
 // acknowledgement would be wrong before the snapshot has been loaded.
-func (s *server) keepAlive(ctx context.Context) {
-	for sleep(ctx, ackEvery) == nil {
+func (s *sourceConn) keepAlive(ctx context.Context) {
+	for sleep(ctx, ackInterval) == nil {
 		if _, err := s.socket.Write([]byte{'\n'}); err != nil {
 			return
 		}
@@ -65,7 +65,7 @@ func (s *server) keepAlive(ctx context.Context) {
 }
 
 // snapshot waits for the master's snapshot, has read read it, and returns the stream behind it.
-func (s *server) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest io.Reader, err error) {
+func (s *sourceConn) snapshot(read func(io.Reader) (*rdb.Summary, error)) (rest io.Reader, err error) {
 	line, err := readLine(s.in)
 	if err != nil {
 		return nil, err

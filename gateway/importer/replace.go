@@ -26,7 +26,7 @@ import (
 // loaded. If that fails, for example because a command of an AOF fails, the snapshot is loaded back.
 
 // staged is replacement data in a temporary file.
-type staged struct {
+type stagedData struct {
 	job     *job
 	file    *os.File
 	keys    int
@@ -39,28 +39,28 @@ type staged struct {
 // serverGlobal matches a use of the global "server" in a function library, and captures the library's name.
 var serverGlobal = regexp.MustCompile(`(?s)^#![^\n]*\bname=(\S+).*[^\w.]server\.\w`)
 
-func newStaged(j *job) (*staged, error) {
+func newStagedData(j *job) (*stagedData, error) {
 	file, err := dump.TempFile(j.Server.Config.Value("dir"))
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary file for the imported data: %w", err)
 	}
-	return &staged{job: j, file: file}, nil
+	return &stagedData{job: j, file: file}, nil
 }
 
-func (s *staged) close() { s.file.Close() }
+func (s *stagedData) close() { s.file.Close() }
 
 // record returns a reader that copies everything it reads from in to the file.
-func (s *staged) record(in io.Reader) io.Reader { return io.TeeReader(in, s.file) }
+func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.file) }
 
 // replay returns a reader of what was recorded.
-func (s *staged) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
+func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
 
 // verify decodes an RDB file to its end and discards the keys.
-func (s *staged) verify(in io.Reader) (*rdb.Summary, error) {
+func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
 	srv := s.job.Server
 	o := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
 	o.Strict, o.MaxValue = true, o.Config.MaxMemory
-	o.Progress = func(keys int) { s.job.note(func(st *Status) { st.Verified += int64(keys) }) }
+	o.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
 	sum, err := rdb.Read(in, o)
 	if err != nil {
 		return nil, fatalIfMalformed(err)
@@ -82,21 +82,21 @@ func (s *staged) verify(in io.Reader) (*rdb.Summary, error) {
 
 // replaceData replaces all keys and function libraries by what fill loads from the verified parts. If it fails, the
 // cluster has its previous data, unless the error says otherwise.
-func (j *job) replaceData(ctx context.Context, parts []*staged, fill func() error) error {
-	if err := j.admit(parts); err != nil {
+func (j *job) replaceData(ctx context.Context, parts []*stagedData, fill func() error) error {
+	if err := j.checkStaged(parts); err != nil {
 		return err
 	}
-	if m := j.Importer.master(); m != nil && m.State == session.MasterLoading {
+	if m := j.Importer.master(); m != nil && m.State == session.UpstreamLoading {
 		// An earlier attempt was cut short, so what the cluster has is not worth keeping.
-		return j.emptyAndFill(ctx, fill)
+		return j.flushAndLoad(ctx, fill)
 	}
 	previous, err := j.Snapshots.Take(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot take a snapshot of the existing data before replacing it: %w", err)
 	}
 	defer previous.Close()
-	unchanged := j.report().Unchanged
-	if err = j.emptyAndFill(ctx, fill); err == nil {
+	unchanged := j.currentStatus().Unchanged
+	if err = j.flushAndLoad(ctx, fill); err == nil {
 		return nil
 	}
 	if failed := j.rollBack(previous); failed != nil {
@@ -104,12 +104,12 @@ func (j *job) replaceData(ctx context.Context, parts []*staged, fill func() erro
 		return fmt.Errorf("%w; the previous data could not be restored: %v", err, failed)
 	}
 	j.Log.Warn("import failed, previous data restored", "source", j.master.Address(), "error", err)
-	j.note(func(s *Status) { s.Unchanged = unchanged })
+	j.updateStatus(func(s *Status) { s.Unchanged = unchanged })
 	return err
 }
 
 // admit refuses data that cannot fit into this node, and reports what will be left out.
-func (j *job) admit(parts []*staged) error {
+func (j *job) checkStaged(parts []*stagedData) error {
 	var keys int
 	var memory int64
 	var modules []string
@@ -117,18 +117,18 @@ func (j *job) admit(parts []*staged) error {
 		keys, memory, modules = keys+p.keys, memory+p.memory, append(modules, p.modules...)
 	}
 	if limit := j.Server.Env.Config.Load().MaxMemory; limit > 0 && memory > limit {
-		return errNoRoom
+		return errOutOfMemory
 	}
 	if slices.Sort(modules); len(modules) > 0 {
 		names := strings.Join(slices.Compact(modules), ", ")
 		j.Log.Warn("module data outside of keys is not imported", "modules", names)
-		j.note(func(s *Status) {
+		j.updateStatus(func(s *Status) {
 			s.Skipped = "Data that modules keep outside of keys, such as index definitions, is not imported: " + names + "."
 		})
 	}
 	if names := strings.Join(parts[0].valkeyOnly, ", "); names != "" { // All masters have the same libraries.
 		j.Log.Warn("function libraries seem to use the global \"server\", which Troupe lacks", "libraries", names)
-		j.note(func(s *Status) {
+		j.updateStatus(func(s *Status) {
 			s.Warning = "These function libraries seem to use Valkey's `server.`, which Troupe lacks; " +
 				"write `redis.` instead: " + names + "."
 		})
@@ -137,15 +137,15 @@ func (j *job) admit(parts []*staged) error {
 	return nil
 }
 
-func (j *job) emptyAndFill(ctx context.Context, fill func() error) error {
-	if err := j.publish(ctx, session.MasterLoading); err != nil {
+func (j *job) flushAndLoad(ctx context.Context, fill func() error) error {
+	if err := j.publish(ctx, session.UpstreamLoading); err != nil {
 		return err
 	}
-	j.note(func(s *Status) {
+	j.updateStatus(func(s *Status) {
 		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes,
 			Skipped: s.Skipped, Warning: s.Warning}
 	})
-	if err := j.empty(nil); err != nil {
+	if err := j.flushAll(nil); err != nil {
 		return err
 	}
 	if err := fill(); err != nil {
@@ -157,7 +157,7 @@ func (j *job) emptyAndFill(ctx context.Context, fill func() error) error {
 // confirmKeyCount fails unless the cluster has as many keys as were loaded. It has fewer if a key appears twice in a
 // file, or in two files or masters, because one value has then overwritten the other.
 func (j *job) confirmKeyCount() error {
-	loaded := j.report()
+	loaded := j.currentStatus()
 	if loaded.Applied > 0 { // commands of an AOF have added and removed keys
 		return nil
 	}
@@ -170,7 +170,7 @@ func (j *job) confirmKeyCount() error {
 	for db := range keyspace.Databases {
 		requests = append(requests, []request{{"SELECT", strconv.Itoa(db)}, {"DBSIZE"}})
 	}
-	replies, err := (&client{wire.Over(conn), "this cluster"}).doGroups(requests)
+	replies, err := (&checkConn{wire.NewConn(conn), "this cluster"}).doGroups(requests)
 	if err != nil {
 		return err
 	}
@@ -179,13 +179,13 @@ func (j *job) confirmKeyCount() error {
 		keys += integer(r[1])
 	}
 	if keys != loaded.Keys {
-		return fatal{fmt.Errorf("the source has %d keys, of which %d are distinct", loaded.Keys, keys)}
+		return fatalError{fmt.Errorf("the source has %d keys, of which %d are distinct", loaded.Keys, keys)}
 	}
 	return nil
 }
 
 // empty removes all keys, and replaces the function libraries by the given ones.
-func (j *job) empty(libraries []string) error {
+func (j *job) flushAll(libraries []string) error {
 	to, err := newApplier(j, "import:0")
 	if err != nil {
 		return err
@@ -201,10 +201,10 @@ func (j *job) empty(libraries []string) error {
 // been stopped.
 func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	ctx := j.Importer.ctx
-	if err := j.publish(ctx, session.MasterLoading); err != nil {
+	if err := j.publish(ctx, session.UpstreamLoading); err != nil {
 		return err
 	}
-	if err := j.empty(previous.Libraries); err != nil {
+	if err := j.flushAll(previous.Libraries); err != nil {
 		return err
 	}
 	in, out := io.Pipe()
@@ -220,13 +220,13 @@ func (j *job) rollBack(previous *snapshot.Snapshot) error {
 	if <-written; err != nil {
 		return err
 	}
-	return j.publish(ctx, session.MasterDown)
+	return j.publish(ctx, session.UpstreamDown)
 }
 
 // fatalIfMalformed marks an error as fatal if the input itself is at fault, and not the connection that carried it.
 func fatalIfMalformed(err error) error {
-	if errors.As(err, new(*rdb.Error)) && !errors.As(err, &broken{}) {
-		return fatal{err}
+	if errors.As(err, new(*rdb.Error)) && !errors.As(err, &connError{}) {
+		return fatalError{err}
 	}
 	return err
 }

@@ -14,11 +14,11 @@ import (
 )
 
 // survey is what was found out about a source.
-type survey struct {
+type sourceInfo struct {
 	Source
 	layout string // of a Redis Cluster, see server.layout; "": it is none
 	// troupe tells that it is a Troupe, whose streams have offsets of their own.
-	troupe bool
+	isTroupe bool
 	// replicas are those of a source that is not a Redis Cluster.
 	replicas []string
 }
@@ -26,7 +26,7 @@ type survey struct {
 var errResharding = errors.New("slots of the source are changing their masters")
 
 // look asks a source about itself. others are servers of it that are asked if its own address does not answer.
-func (o *origin) look(ctx context.Context, others []string) (*survey, error) {
+func (o *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
 	s, err := o.dial(ctx, o.url.Host)
@@ -36,24 +36,24 @@ func (o *origin) look(ctx context.Context, others []string) (*survey, error) {
 	if s == nil {
 		return nil, err
 	}
-	about, err := s.info("all")
-	if err != nil && !refused(err) { // a user that is made for replicas may not be allowed to ask
+	info, err := s.info("all")
+	if err != nil && !isErrorReply(err) { // a user that is made for replicas may not be allowed to ask
 		return nil, err
 	}
-	v := &survey{Source: Source{Address: o.url.Host}, troupe: about["troupe_version"] != ""}
+	v := &sourceInfo{Source: Source{Address: o.url.Host}, isTroupe: info["troupe_version"] != ""}
 	switch {
-	case v.troupe:
-		v.Product, v.Version = "Troupe", about["troupe_version"]
-	case about["redis_mode"] == "sentinel" || about["server_mode"] == "sentinel":
-		return nil, sentinelError(s.addr, about)
-	case about["valkey_version"] != "": // Its redis_version is always 7.2.4.
-		v.Product, v.Version = "Valkey", about["valkey_version"]
+	case v.isTroupe:
+		v.Product, v.Version = "Troupe", info["troupe_version"]
+	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
+		return nil, sentinelError(s.addr, info)
+	case info["valkey_version"] != "": // Its redis_version is always 7.2.4.
+		v.Product, v.Version = "Valkey", info["valkey_version"]
 	default:
-		v.Product, v.Version = "Redis", about["redis_version"]
+		v.Product, v.Version = "Redis", info["redis_version"]
 	}
-	if about["cluster_enabled"] != "1" || v.troupe {
-		v.Masters, v.replicas = []string{s.addr}, listedReplicas(about)
-		v.add(about, o.srv.Table)
+	if info["cluster_enabled"] != "1" || v.isTroupe {
+		v.Masters, v.replicas = []string{s.addr}, listedReplicas(info)
+		v.add(info, o.srv.Table)
 		return v, nil
 	}
 	if v.layout, v.Masters, err = s.layout(); err != nil {
@@ -63,50 +63,50 @@ func (o *origin) look(ctx context.Context, others []string) (*survey, error) {
 		if s, err = o.dial(ctx, addr); err != nil {
 			return nil, err
 		}
-		about, err = s.info("all")
-		if err := cmp.Or(err, s.hasLayout(v.layout)); err != nil {
+		info, err = s.info("all")
+		if err := cmp.Or(err, s.verifyLayout(v.layout)); err != nil {
 			return nil, err
 		}
-		v.add(about, o.srv.Table)
+		v.add(info, o.srv.Table)
 	}
 	return v, nil
 }
 
 // sentinelError refuses a Sentinel as a source, and names the masters that its reply to INFO lists.
-func sentinelError(addr string, about map[string]string) error {
+func sentinelError(addr string, info map[string]string) error {
 	var masters []string
-	for i := 0; about["master"+strconv.Itoa(i)] != ""; i++ {
+	for i := 0; info["master"+strconv.Itoa(i)] != ""; i++ {
 		master := map[string]string{}
-		for field := range strings.SplitSeq(about["master"+strconv.Itoa(i)], ",") {
+		for field := range strings.SplitSeq(info["master"+strconv.Itoa(i)], ",") {
 			name, value, _ := strings.Cut(field, "=")
 			master[name] = value
 		}
 		masters = append(masters, fmt.Sprintf("%s at redis://%s", master["name"], nodeAddress(master["address"])))
 	}
-	return fatal{fmt.Errorf("%s is a Sentinel, which has no data: import from a master instead. It monitors %s",
+	return fatalError{fmt.Errorf("%s is a Sentinel, which has no data: import from a master instead. It monitors %s",
 		addr, cmp.Or(strings.Join(masters, ", "), "no master"))}
 }
 
 // add adds what INFO says of a master.
-func (v *survey) add(about map[string]string, table *command.Table) {
-	for name, value := range about {
+func (v *sourceInfo) add(info map[string]string, table *command.Table) {
+	for name, value := range info {
 		var n int64
 		if used, ok := strings.CutPrefix(name, "cmdstat_"); ok {
 			if used, _, _ = strings.Cut(used, "|"); table.Lookup([]byte(used)) == nil {
-				v.Lacking = append(v.Lacking, strings.ToUpper(used))
+				v.UnsupportedCommands = append(v.UnsupportedCommands, strings.ToUpper(used))
 			}
 		} else if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", new(int), &n); err == nil {
 			v.Keys += n
 		}
 	}
-	used, _ := strconv.ParseInt(about["used_memory"], 10, 64)
+	used, _ := strconv.ParseInt(info["used_memory"], 10, 64)
 	v.Memory += used
-	slices.Sort(v.Lacking)
-	v.Lacking = slices.Compact(v.Lacking)
+	slices.Sort(v.UnsupportedCommands)
+	v.UnsupportedCommands = slices.Compact(v.UnsupportedCommands)
 }
 
 // info returns the fields of a section of INFO.
-func (s *server) info(section string) (map[string]string, error) {
+func (s *sourceConn) info(section string) (map[string]string, error) {
 	text, err := s.do("INFO", section)
 	return parseInfo(text), err
 }
@@ -128,25 +128,25 @@ type position struct {
 }
 
 // position returns how far the server's stream is, and whether the server is a master.
-func (s *server) position() (at position, master bool, err error) {
-	about, err := s.info("replication")
+func (s *sourceConn) position() (at position, master bool, err error) {
+	info, err := s.info("replication")
 	if err != nil {
 		return at, false, err
 	}
-	return parsePosition(about)
+	return parsePosition(info)
 }
 
 // parsePosition is position for a reply to INFO.
-func parsePosition(about map[string]string) (at position, master bool, err error) {
-	at.id = about["master_replid"]
-	at.offset, err = strconv.ParseInt(about["master_repl_offset"], 10, 64)
-	return at, about["role"] == "master", err
+func parsePosition(info map[string]string) (at position, master bool, err error) {
+	at.id = info["master_replid"]
+	at.offset, err = strconv.ParseInt(info["master_repl_offset"], 10, 64)
+	return at, info["role"] == "master", err
 }
 
 // layout returns which master of a Redis Cluster has which slots, and the masters' addresses. While a slot of this server is on
 // its way the error is errResharding: the streams of two masters are in no order, so a key that goes from one to the other
 // could be deleted here after it has arrived.
-func (s *server) layout() (layout string, masters []string, err error) {
+func (s *sourceConn) layout() (layout string, masters []string, err error) {
 	const id, address, firstSlots = 0, 1, 8 // columns of CLUSTER NODES
 	text, err := s.do("CLUSTER", "NODES")
 	if err != nil {
@@ -177,9 +177,9 @@ func nodeAddress(column string) string {
 
 // checkMigration returns errResharding while a Redis 8 node takes part in an atomic slot migration, which CLUSTER NODES
 // does not show although two masters then have the same keys. Valkey marks such a migration in its snapshots instead.
-func (s *server) checkMigration() error {
+func (s *sourceConn) checkMigration() error {
 	text, err := s.do("CLUSTER", "INFO")
-	if err != nil && !refused(err) {
+	if err != nil && !isErrorReply(err) {
 		return err
 	}
 	info := parseInfo(text)
@@ -192,7 +192,7 @@ func (s *server) checkMigration() error {
 }
 
 // hasLayout returns errResharding if the server sees another layout, or is migrating slots.
-func (s *server) hasLayout(layout string) error {
+func (s *sourceConn) verifyLayout(layout string) error {
 	if layout == "" {
 		return nil
 	}

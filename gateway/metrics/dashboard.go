@@ -38,16 +38,16 @@ func (m *metric) panel(prefix string) panel {
 type object = map[string]any
 
 // The grid of a dashboard is 24 wide.
-const panelsInRow, panelWidth, panelHeight = 3, 8, 8
+const panelsPerRow, panelWidth, panelHeight = 3, 8, 8
 
-var source = object{"type": "prometheus", "uid": "${source}"}
+var dataSource = object{"type": "prometheus", "uid": "${source}"}
 
 // at returns the panel as Grafana has it, at a place of the grid.
-func (p *panel) at(place int) object {
+func (p *panel) render(position int) object {
 	query := strings.NewReplacer("{}", `{job="$job",instance=~"$instance"}`, "[]", "[$__rate_interval]").Replace(p.query)
 	return object{
-		"id": place + 1, "type": "timeseries", "title": p.title, "datasource": source,
-		"gridPos":     object{"x": place % panelsInRow * panelWidth, "y": place / panelsInRow * panelHeight, "w": panelWidth, "h": panelHeight},
+		"id": position + 1, "type": "timeseries", "title": p.title, "datasource": dataSource,
+		"gridPos":     object{"x": position % panelsPerRow * panelWidth, "y": position / panelsPerRow * panelHeight, "w": panelWidth, "h": panelHeight},
 		"fieldConfig": object{"defaults": object{"unit": p.unit}},
 		"targets":     []object{{"refId": "A", "expr": query, "legendFormat": p.legend}},
 	}
@@ -57,24 +57,24 @@ func (p *panel) at(place int) object {
 func Dashboard(w io.Writer) error {
 	var panels, folded []object
 	for i := range overview {
-		panels = append(panels, overview[i].at(i))
+		panels = append(panels, overview[i].render(i))
 	}
 	fold := func(prefix string, table []metric) {
 		for i := range table {
 			p := table[i].panel(prefix)
-			o := p.at(len(overview) + panelsInRow + len(folded))
+			o := p.render(len(overview) + panelsPerRow + len(folded))
 			o["title"], o["description"] = prefix+table[i].name, p.title
 			folded = append(folded, o)
 		}
 	}
-	fold("troupe_", own)
-	fold("redis_", fields)
+	fold("troupe_", troupeMetrics)
+	fold("redis_", redisMetrics)
 	panels = append(panels, object{
 		"id": len(overview) + 1, "type": "row", "title": "All figures of INFO", "collapsed": true, "panels": folded,
-		"gridPos": object{"x": 0, "y": len(overview) / panelsInRow * panelHeight, "w": panelsInRow * panelWidth, "h": 1},
+		"gridPos": object{"x": 0, "y": len(overview) / panelsPerRow * panelHeight, "w": panelsPerRow * panelWidth, "h": 1},
 	})
 	variable := func(label, among string, many bool) object {
-		return object{"name": label, "type": "query", "datasource": source, "refresh": 2, "multi": many, "includeAll": many,
+		return object{"name": label, "type": "query", "datasource": dataSource, "refresh": 2, "multi": many, "includeAll": many,
 			"query": fmt.Sprintf("label_values(troupe_build_info%s, %s)", among, label)}
 	}
 	e := json.NewEncoder(w)

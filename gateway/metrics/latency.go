@@ -7,27 +7,27 @@ import (
 )
 
 // latencies are how long commands took: of all of them and of each, as histograms.
-func (c *collector) latencies(s sink) {
+func (c *collector) collectLatencies(s sink) {
 	var count uint64
 	sum, buckets := 0.0, map[float64]uint64{}
-	for row, n := range c.srv.Calls.Took() {
+	for bucket, n := range c.srv.Metrics.LatencyCounts() {
 		count += n
-		sum += float64(n) * figures.Until(row).Seconds()
-		if row%2 == 0 {
-			buckets[figures.Until(row).Seconds()] = count
+		sum += float64(n) * figures.BucketUpperBound(bucket).Seconds()
+		if bucket%2 == 0 {
+			buckets[figures.BucketUpperBound(bucket).Seconds()] = count
 		}
 	}
-	s.to <- prometheus.MustNewConstHistogram(
+	s.out <- prometheus.MustNewConstHistogram(
 		prometheus.NewDesc("troupe_request_seconds", "How long commands took, from their begin to their reply", nil, nil), count, sum, buckets)
 	byCommand := prometheus.NewDesc("redis_commands_latencies_usec", "How many microseconds a command took", []string{"cmd"}, nil)
-	for _, call := range c.srv.Calls.List(c.srv.Table) {
+	for _, call := range c.srv.Metrics.List(c.srv.Table) {
 		count, buckets = 0, map[float64]uint64{}
-		for i, n := range call.Took {
+		for i, n := range call.Latency {
 			count += n
-			if upper := uint64(session.Upper(i)); upper&(upper-1) == 0 { // powers of two, as LATENCY HISTOGRAM has them
+			if upper := uint64(session.BucketUpperBound(i)); upper&(upper-1) == 0 { // powers of two, as LATENCY HISTOGRAM has them
 				buckets[float64(upper/1000)] = count
 			}
 		}
-		s.to <- prometheus.MustNewConstHistogram(byCommand, count, float64(call.Nanos)/1000, buckets, call.Info.FullName)
+		s.out <- prometheus.MustNewConstHistogram(byCommand, count, float64(call.Nanos)/1000, buckets, call.Info.FullName)
 	}
 }

@@ -35,9 +35,9 @@ type collector struct {
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
 // sink takes the metrics of one scrape.
-type sink struct{ to chan<- prometheus.Metric }
+type sink struct{ out chan<- prometheus.Metric }
 
-func (s sink) put(k kind, name, help string, value float64, labels ...string) {
+func (s sink) emit(k kind, name, help string, value float64, labels ...string) {
 	names, values := make([]string, 0, len(labels)/2), make([]string, 0, len(labels)/2)
 	for i := 0; i < len(labels); i += 2 {
 		names, values = append(names, labels[i]), append(values, labels[i+1])
@@ -46,7 +46,7 @@ func (s sink) put(k kind, name, help string, value float64, labels ...string) {
 	if k == counter {
 		of = prometheus.CounterValue
 	}
-	s.to <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), of, value, values...)
+	s.out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, names, nil), of, value, values...)
 }
 
 // Collect implements prometheus.Collector.
@@ -55,33 +55,33 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 }
 
 func (c *collector) collect(s sink) {
-	began, info := time.Now(), conn.OwnInfo(c.srv)
-	for _, m := range fields {
-		if v, ok := number(info[m.field]); ok {
-			s.put(m.kind, "redis_"+m.name, m.help, v)
+	began, info := time.Now(), conn.LocalInfo(c.srv)
+	for _, m := range redisMetrics {
+		if v, ok := parseNumber(info[m.field]); ok {
+			s.emit(m.kind, "redis_"+m.name, m.help, v)
 		}
 	}
-	for _, m := range own {
-		if v, ok := number(info[m.field]); ok {
-			s.put(m.kind, "troupe_"+m.name, m.help, v)
+	for _, m := range troupeMetrics {
+		if v, ok := parseNumber(info[m.field]); ok {
+			s.emit(m.kind, "troupe_"+m.name, m.help, v)
 		}
 	}
-	c.named(s, info)
+	c.collectDerived(s, info)
 	for name, value := range info {
-		labelled(s, name, value)
+		collectLabelled(s, name, value)
 	}
-	c.latencies(s)
-	c.cluster(s)
-	c.shards(s)
+	c.collectLatencies(s)
+	c.collectCluster(s)
+	c.collectShards(s)
 	for _, f := range c.alerts() {
-		s.put(gauge, "troupe_alert", "1: this node has raised an alert, and it has not ended", 1, "name", f.Name, "severity", severities[f.Level])
+		s.emit(gauge, "troupe_alert", "1: this node has raised an alert, and it has not ended", 1, "name", f.Name, "severity", severities[f.Level])
 	}
-	s.put(gauge, "redis_up", "1: the node answers", 1)
-	s.put(gauge, "redis_exporter_last_scrape_duration_seconds", "How long it took to ask the node", time.Since(began).Seconds())
+	s.emit(gauge, "redis_up", "1: the node answers", 1)
+	s.emit(gauge, "redis_exporter_last_scrape_duration_seconds", "How long it took to ask the node", time.Since(began).Seconds())
 }
 
 // number reads a field of INFO; ok is false if it is none.
-func number(text string) (v float64, ok bool) {
+func parseNumber(text string) (v float64, ok bool) {
 	switch text {
 	case "ok", "true":
 		return 1, true
@@ -93,28 +93,28 @@ func number(text string) (v float64, ok bool) {
 }
 
 // named are metrics that are made of more than one field, or not of INFO.
-func (c *collector) named(s sink, info map[string]string) {
+func (c *collector) collectDerived(s sink, info map[string]string) {
 	srv := c.srv
-	s.put(gauge, "redis_start_time_seconds", "When the node started", float64(srv.Started.Unix()))
-	s.put(gauge, "redis_memory_max_bytes", "Memory that the node may use: maxmemory, or that of its container, or of its machine", float64(conn.MemoryLimit(srv)))
-	s.put(gauge, "redis_total_system_memory_bytes", "Memory of the machine", mustNumber(info["total_system_memory"]))
-	s.put(gauge, "redis_config_maxclients", "How many clients there may be", mustNumber(info["maxclients"]))
-	s.put(gauge, "redis_config_maxmemory", "The setting maxmemory", mustNumber(info["maxmemory"]))
-	s.put(gauge, "redis_slowlog_length", "Entries of SLOWLOG", float64(srv.Calls.Slow.Len()))
+	s.emit(gauge, "redis_start_time_seconds", "When the node started", float64(srv.Started.Unix()))
+	s.emit(gauge, "redis_memory_max_bytes", "Memory that the node may use: maxmemory, or that of its container, or of its machine", float64(conn.MemoryLimit(srv)))
+	s.emit(gauge, "redis_total_system_memory_bytes", "Memory of the machine", numberOrZero(info["total_system_memory"]))
+	s.emit(gauge, "redis_config_maxclients", "How many clients there may be", numberOrZero(info["maxclients"]))
+	s.emit(gauge, "redis_config_maxmemory", "The setting maxmemory", numberOrZero(info["maxmemory"]))
+	s.emit(gauge, "redis_slowlog_length", "Entries of SLOWLOG", float64(srv.Metrics.SlowLog.Len()))
 	var last uint64
-	if l := srv.Calls.Slow.Latest(1); len(l) > 0 {
+	if l := srv.Metrics.SlowLog.Latest(1); len(l) > 0 {
 		last = l[0].ID
 	}
-	s.put(gauge, "redis_slowlog_last_id", "Identity of the last entry of SLOWLOG", float64(last))
-	s.put(gauge, "redis_instance_info", "What the node is", 1,
+	s.emit(gauge, "redis_slowlog_last_id", "Identity of the last entry of SLOWLOG", float64(last))
+	s.emit(gauge, "redis_instance_info", "What the node is", 1,
 		"role", info["role"], "redis_version", info["redis_version"], "redis_build_id", info["redis_build_id"], "redis_mode", info["redis_mode"],
 		"os", info["os"], "maxmemory_policy", info["maxmemory_policy"], "tcp_port", strconv.Itoa(srv.Ports.Plain.Number), "run_id", info["run_id"],
 		"process_id", info["process_id"], "master_replid", info["master_replid"])
-	s.put(gauge, "troupe_build_info", "The version of Troupe", 1, "version", version.Number, "go_version", runtime.Version())
+	s.emit(gauge, "troupe_build_info", "The version of Troupe", 1, "version", version.Number, "go_version", runtime.Version())
 }
 
-func mustNumber(text string) float64 {
-	v, _ := number(text)
+func numberOrZero(text string) float64 {
+	v, _ := parseNumber(text)
 	return v
 }
 
@@ -123,32 +123,32 @@ func mustNumber(text string) float64 {
 var errorCodePattern = regexp.MustCompile(`^[A-Z][A-Z_]*$`)
 
 // labelled makes metrics of the fields that there are for each database, command, error and copy.
-func labelled(s sink, name, value string) {
-	of := map[string]float64{}
+func collectLabelled(s sink, name, value string) {
+	values := map[string]float64{}
 	for part := range strings.SplitSeq(value, ",") {
 		key, v, _ := strings.Cut(part, "=")
-		of[key], _ = number(v)
+		values[key], _ = parseNumber(v)
 	}
 	if cmd, ok := strings.CutPrefix(name, "cmdstat_"); ok {
-		s.put(counter, "redis_commands_total", "Calls of a command", of["calls"], "cmd", cmd)
-		s.put(counter, "redis_commands_duration_seconds_total", "Time that a command took", of["usec"]/1e6, "cmd", cmd)
-		s.put(counter, "redis_commands_rejected_calls_total", "Calls that were refused before they ran", of["rejected_calls"], "cmd", cmd)
-		s.put(counter, "redis_commands_failed_calls_total", "Calls that ended with an error", of["failed_calls"], "cmd", cmd)
+		s.emit(counter, "redis_commands_total", "Calls of a command", values["calls"], "cmd", cmd)
+		s.emit(counter, "redis_commands_duration_seconds_total", "Time that a command took", values["usec"]/1e6, "cmd", cmd)
+		s.emit(counter, "redis_commands_rejected_calls_total", "Calls that were refused before they ran", values["rejected_calls"], "cmd", cmd)
+		s.emit(counter, "redis_commands_failed_calls_total", "Calls that ended with an error", values["failed_calls"], "cmd", cmd)
 		return
 	}
 	if err, ok := strings.CutPrefix(name, "errorstat_"); ok && errorCodePattern.MatchString(err) {
-		s.put(counter, "redis_errors_total", "Errors by their first word", of["count"], "err", err)
+		s.emit(counter, "redis_errors_total", "Errors by their first word", values["count"], "err", err)
 		return
 	}
 	if _, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil && strings.HasPrefix(name, "db") {
-		s.put(gauge, "redis_db_keys", "Keys", of["keys"], "db", name)
-		s.put(gauge, "redis_db_keys_expiring", "Keys that end at a time", of["expires"], "db", name)
-		s.put(gauge, "redis_db_avg_ttl_seconds", "How long these have left on average", of["avg_ttl"]/1000, "db", name)
+		s.emit(gauge, "redis_db_keys", "Keys", values["keys"], "db", name)
+		s.emit(gauge, "redis_db_keys_expiring", "Keys that end at a time", values["expires"], "db", name)
+		s.emit(gauge, "redis_db_avg_ttl_seconds", "How long these have left on average", values["avg_ttl"]/1000, "db", name)
 	}
 }
 
 // cluster tells of the whole, as far as the node knows without asking.
-func (c *collector) cluster(s sink) {
+func (c *collector) collectCluster(s sink) {
 	d := c.srv.Env.Topology.Load()
 	states, slots, down := map[directory.State]int{}, 0, 0
 	for i := range d.Members {
@@ -165,33 +165,33 @@ func (c *collector) cluster(s sink) {
 	if down > 0 || c.srv.Fenced() {
 		ok = 0
 	}
-	s.put(gauge, "redis_cluster_state", "1: all slots are served, and this node is in touch with most others", ok)
-	s.put(gauge, "redis_cluster_slots_assigned", "Slots that a node has", float64(slots))
-	s.put(gauge, "redis_cluster_slots_ok", "Slots that are served", float64(slots-down))
-	s.put(gauge, "redis_cluster_slots_pfail", "Always 0: the cluster does not guess", 0)
-	s.put(gauge, "redis_cluster_slots_fail", "Slots whose node is down", float64(down))
-	s.put(gauge, "redis_cluster_known_nodes", "Nodes", float64(max(len(d.Members), 1)))
-	s.put(gauge, "redis_cluster_size", "Nodes that serve slots", float64(max(states[directory.Up], 1)))
+	s.emit(gauge, "redis_cluster_state", "1: all slots are served, and this node is in touch with most others", ok)
+	s.emit(gauge, "redis_cluster_slots_assigned", "Slots that a node has", float64(slots))
+	s.emit(gauge, "redis_cluster_slots_ok", "Slots that are served", float64(slots-down))
+	s.emit(gauge, "redis_cluster_slots_pfail", "Always 0: the cluster does not guess", 0)
+	s.emit(gauge, "redis_cluster_slots_fail", "Slots whose node is down", float64(down))
+	s.emit(gauge, "redis_cluster_known_nodes", "Nodes", float64(max(len(d.Members), 1)))
+	s.emit(gauge, "redis_cluster_size", "Nodes that serve slots", float64(max(states[directory.Up], 1)))
 	for _, state := range []directory.State{directory.Up, directory.Leaving, directory.Down} {
-		s.put(gauge, "troupe_nodes", "Nodes by what the catalog says of them", float64(states[state]), "state", state.String())
+		s.emit(gauge, "troupe_nodes", "Nodes by what the catalog says of them", float64(states[state]), "state", state.String())
 	}
 	stalled := 0.0
 	if c.srv.Stall().Description != "" {
 		stalled = 1
 	}
-	s.put(gauge, "troupe_stalled", "1: an event loop or shard of this node makes no progress", stalled)
+	s.emit(gauge, "troupe_stalled", "1: an event loop or shard of this node makes no progress", stalled)
 	leads := 0.0
 	if d.Leader == d.Self {
 		leads = 1
 	}
-	s.put(gauge, "troupe_catalog_leader", "1: this node leads the catalog", leads)
-	s.put(gauge, "troupe_catalog_epoch", "The catalog's epoch, as far as this node knows it", float64(d.Epoch))
-	s.put(gauge, "troupe_unacknowledged_data_losses", "Losses of data that no operator has acknowledged", float64(len(d.Losses)))
-	s.put(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen", float64(c.failovers.observe(d)))
+	s.emit(gauge, "troupe_catalog_leader", "1: this node leads the catalog", leads)
+	s.emit(gauge, "troupe_catalog_epoch", "The catalog's epoch, as far as this node knows it", float64(d.Epoch))
+	s.emit(gauge, "troupe_unacknowledged_data_losses", "Losses of data that no operator has acknowledged", float64(len(d.Losses)))
+	s.emit(counter, "troupe_failovers_total", "Failovers in the cluster that this node has seen", float64(c.failovers.observe(d)))
 }
 
 // shards tells of those that this node serves.
-func (c *collector) shards(s sink) {
+func (c *collector) collectShards(s sink) {
 	d, moving := c.srv.Env.Topology.Load(), 0.0
 	for i, h := range c.srv.Env.Shards {
 		if d.IsLocal(i) {
@@ -199,10 +199,10 @@ func (c *collector) shards(s sink) {
 				moving++
 			}
 			shard := strconv.Itoa(i)
-			s.put(gauge, "troupe_shard_keys", "Keys of a shard that this node serves", float64(h.Engine.Keys.Load()), "shard", shard)
-			s.put(gauge, "troupe_shard_memory_bytes", "Its memory", float64(h.Engine.Resident.Load()), "shard", shard)
-			s.put(counter, "troupe_shard_commands_total", "Commands that it has run", float64(h.Engine.CommandCount.Load()), "shard", shard)
+			s.emit(gauge, "troupe_shard_keys", "Keys of a shard that this node serves", float64(h.Engine.Keys.Load()), "shard", shard)
+			s.emit(gauge, "troupe_shard_memory_bytes", "Its memory", float64(h.Engine.Resident.Load()), "shard", shard)
+			s.emit(counter, "troupe_shard_commands_total", "Commands that it has run", float64(h.Engine.CommandCount.Load()), "shard", shard)
 		}
 	}
-	s.put(gauge, "troupe_moves_running", "Shards on their way from this node to another", moving)
+	s.emit(gauge, "troupe_moves_running", "Shards on their way from this node to another", moving)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // severities are the levels of findings as Alertmanager's routes usually name them.
-var severities = map[health.Level]string{health.Warn: "warning", health.Bad: "critical"}
+var severities = map[health.Level]string{health.Warn: "warning", health.Critical: "critical"}
 
 // rules are few, as the cluster judges itself: the first hands on all of its alerts. The others are for when it cannot.
 var rules = []struct{ name, query, lasting, severity, summary, cure string }{

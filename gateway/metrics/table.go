@@ -18,7 +18,7 @@ type metric struct {
 }
 
 // fields are what INFO says in numbers. Fields that are words are 1 for ok, and 0.
-var fields = []metric{
+var redisMetrics = []metric{
 	{"uptime_in_seconds", "uptime_in_seconds", gauge, "Seconds since the node started"},
 	{"process_id", "process_id", gauge, "Number of its process"},
 	{"connected_clients", "connected_clients", gauge, "Clients"},
@@ -91,7 +91,7 @@ var fields = []metric{
 }
 
 // own are what Redis has no name for: troupe_.
-var own = []metric{
+var troupeMetrics = []metric{
 	{"troupe_recovered_panics", "recovered_panics_total", counter, "Defects that the node has met and survived: please report them"},
 	{"troupe_copies", "copies_wanted", gauge, "On how many nodes each key is to be"},
 	{"troupe_copies_in_sync", "copies_in_sync", gauge, "On how many nodes each key is at least"},

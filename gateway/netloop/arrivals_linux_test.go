@@ -33,7 +33,7 @@ func (h *house) sameLoop(n int) []*client {
 func (c *client) sharedBuffer() int {
 	size := make(chan int)
 	e := c.session().c.drv.(*epollConn)
-	e.PostLoop(func() { size <- cap(e.loop.scratch) })
+	e.PostLoop(func() { size <- cap(e.loop.writeBuf) })
 	return <-size
 }
 
@@ -52,24 +52,24 @@ func (c *client) bufferStays() (check func()) {
 // each of them gets its own answers, whatever those before it did.
 func TestArrivalsTogether(t *testing.T) {
 	eachLoop(t, func(t *testing.T, h *house) {
-		clients := h.sameLoop(3 * maxTogether)
+		clients := h.sameLoop(3 * maxReadBatch)
 		release := clients[0].hold()
 		for i, c := range clients {
-			long := strings.Repeat("e\n", i%3*leastRead/2) // some fill the buffer
-			c.send("e%d\nb%d\n%se%d again\n", i, i%5*writeBuffer/4, long, i)
+			long := strings.Repeat("e\n", i%3*minReadSpace/2) // some fill the buffer
+			c.send("e%d\nb%d\n%se%d again\n", i, i%5*writeBufferSize/4, long, i)
 		}
 		release()
 		for i, c := range clients {
 			c.expect(fmt.Sprint(i))
-			many := strings.Repeat("x", i%5*writeBuffer/4)
-			for range i % 3 * leastRead / 2 {
+			many := strings.Repeat("x", i%5*writeBufferSize/4)
+			for range i % 3 * minReadSpace / 2 {
 				c.expect(many)
 				many = ""
 			}
 			c.expect(many + fmt.Sprint(i, " again"))
 		}
-		if got := h.together.Load(); got < 2 || got > maxTogether {
-			t.Errorf("%d clients were shown together, want 2 to %d", got, maxTogether)
+		if got := h.together.Load(); got < 2 || got > maxReadBatch {
+			t.Errorf("%d clients were shown together, want 2 to %d", got, maxReadBatch)
 		}
 	})
 }
@@ -103,11 +103,11 @@ func TestArrivalsLargeReply(t *testing.T) {
 		check := c[0].bufferStays()
 		release := c[0].hold()
 		for _, c := range c {
-			c.send("b%d\ne\n", 2*keepScratch)
+			c.send("b%d\ne\n", 2*maxRetainedWriteBuf)
 		}
 		release()
 		for _, c := range c {
-			c.expect(strings.Repeat("x", 2*keepScratch))
+			c.expect(strings.Repeat("x", 2*maxRetainedWriteBuf))
 		}
 		check()
 	})
@@ -123,11 +123,11 @@ func TestArrivalsOfOneConnection(t *testing.T) {
 			close(held)
 			<-free
 			again := unix.EpollEvent{Events: unix.EPOLLIN, Fd: e.index, Pad: e.generation}
-			e.fresh = []byte("ehello\n") // as it is when the first event has been seen to
-			if n := e.loop.arrived([]unix.EpollEvent{again, again}); n != 0 {
+			e.batchInput = []byte("ehello\n") // as it is when the first event has been seen to
+			if n := e.loop.serveBatch([]unix.EpollEvent{again, again}); n != 0 {
 				t.Errorf("%d events of a connection were seen to whose input waits", n)
 			}
-			e.ready(again.Events)
+			e.handleEvents(again.Events)
 		})
 		<-held
 		c.send("eworld\n")

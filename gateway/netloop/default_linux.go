@@ -13,7 +13,7 @@ func New(o Options, h Handler, keepAlive func() int) (Driver, error) {
 }
 
 // writeNow writes what a socket takes at once. The runtime is not told of the system call, see ownedWait.
-func writeNow(fd int, b []byte) (n int, err error) {
+func tryWrite(fd int, b []byte) (n int, err error) {
 	n, errno := rawWrite(fd, b)
 	switch errno {
 	case 0:

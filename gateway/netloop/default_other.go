@@ -11,7 +11,7 @@ func New(o Options, h Handler, keepAlive func() int) (Driver, error) {
 }
 
 // writeNow writes what a socket takes at once.
-func writeNow(fd int, b []byte) (n int, err error) {
+func tryWrite(fd int, b []byte) (n int, err error) {
 	switch n, err = unix.Write(fd, b); err {
 	case nil:
 		return n, nil

@@ -20,7 +20,7 @@ var drivers = map[string]func(t *testing.T, h Handler) Driver{
 const testLoops = 2
 
 func newEpoll(t *testing.T, h Handler, ownProcs bool) Driver {
-	d, err := New(Options{Loops: testLoops, OwnProcs: ownProcs}, h, keepAlive)
+	d, err := New(Options{Loops: testLoops, DedicatedProcs: ownProcs}, h, keepAlive)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,33 +23,33 @@ const (
 
 // Epoll is the event-loop driver.
 type Epoll struct {
-	handler   Handler
-	loops     []*loop
-	next      atomic.Uint32
-	keepAlive func() int // seconds, 0: off
-	ownProcs  bool       // see Options
-	gate      Gate
-	done      sync.WaitGroup
-	shortage  Shortage
-	nesting   nesting
+	handler        Handler
+	loops          []*loop
+	next           atomic.Uint32
+	keepAlive      func() int // seconds, 0: off
+	dedicatedProcs bool       // see Options
+	gate           OutputGate
+	wg             sync.WaitGroup
+	acceptErrors   AcceptErrorLog
+	nesting        nesting
 }
 
 // NewEpoll starts event loops. keepAlive gives the TCP keepalive of new connections in
 // seconds, 0 for none.
 func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
-	d := &Epoll{handler: h, keepAlive: keepAlive, ownProcs: o.OwnProcs, gate: Gate{Log: o.Log}}
+	d := &Epoll{handler: h, keepAlive: keepAlive, dedicatedProcs: o.DedicatedProcs, gate: OutputGate{Log: o.Log}}
 	for range o.Loops {
 		l, err := newLoop(d)
 		if err != nil {
-			for _, made := range d.loops {
-				made.end()
+			for _, created := range d.loops {
+				created.close()
 			}
 			return nil, fmt.Errorf("create event loop: %w", err)
 		}
 		d.loops = append(d.loops, l)
 	}
 	for _, l := range d.loops {
-		d.done.Add(1)
+		d.wg.Add(1)
 		if g := nest(l, &o); g != nil {
 			go g.run()
 		} else {
@@ -61,7 +61,7 @@ func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
 
 // Serve implements Driver. The listener itself is closed; its socket lives on.
 func (d *Epoll) Serve(l net.Listener, open Opener) error {
-	fd, err := takeOver(l)
+	fd, err := dupSocket(l)
 	l.Close()
 	if err != nil {
 		return fmt.Errorf("take over listener: %w", err)
@@ -79,26 +79,26 @@ func (d *Epoll) Serve(l net.Listener, open Opener) error {
 }
 
 // Refuse implements Driver.
-func (d *Epoll) Refuse() {
-	first, done := d.loops[0], make(chan struct{})
-	if first.post(func() { first.refuse(); close(done) }) {
+func (d *Epoll) CloseListeners() {
+	acceptor, done := d.loops[0], make(chan struct{})
+	if acceptor.post(func() { acceptor.closeListeners(); close(done) }) {
 		<-done
 	}
 }
 
 // refuse closes the listening sockets, once those are accepted that have connected already.
-func (l *loop) refuse() {
-	for _, from := range l.listeners {
-		l.accept(from)
-		unix.Close(from.fd)
+func (l *loop) closeListeners() {
+	for _, ln := range l.listeners {
+		l.accept(ln)
+		unix.Close(ln.fd)
 	}
 	l.listeners = nil
 }
 
 // Adopt implements Driver.
 func (d *Epoll) Adopt(sock net.Conn, worker any, open Opener) error {
-	sock, tls := bare(sock)
-	fd, err := takeOver(sock)
+	sock, tls := unwrapTLS(sock)
+	fd, err := dupSocket(sock)
 	sock.Close()
 	if err != nil {
 		return fmt.Errorf("adopt connection: %w", err)
@@ -132,7 +132,7 @@ func (d *Epoll) postFuncs() (all []PostFunc) {
 }
 
 // takeOver returns a descriptor of the socket that does not block.
-func takeOver(sock any) (fd int, err error) {
+func dupSocket(sock any) (fd int, err error) {
 	s, ok := sock.(syscall.Conn)
 	if !ok {
 		return -1, fmt.Errorf("%T is no socket", sock)
@@ -166,55 +166,55 @@ func (d *Epoll) Close() {
 	for _, l := range d.loops {
 		l.post(func() { l.stopping = true })
 	}
-	d.done.Wait()
+	d.wg.Wait()
 }
 
 // loop is one event loop: the goroutine that runs it owns everything but posted.
 type loop struct {
-	driver    *Epoll
-	worker    any
-	epfd      int
-	wakefd    int
-	listeners []listener
-	conns     []*epollConn // nil: a free index
-	free      []int32      // indexes of conns
-	opened    int32        // counts connections, to tell those with the same descriptor apart
-	events    [maxEvents]unix.EpollEvent
-	again     list // have unread bytes in their socket or buffer, or much to send
-	held      held
-	read      []byte
-	scratch   []byte // the shared write buffer, nil while a connection uses it
-	stopping  bool
-	yielder   yielder
-	arrivals  arrivals
+	driver         *Epoll
+	worker         any
+	epfd           int
+	wakefd         int
+	listeners      []listener
+	conns          []*epollConn // nil: a free index
+	free           []int32      // indexes of conns
+	lastGeneration int32        // counts connections, to tell those with the same descriptor apart
+	events         [maxEvents]unix.EpollEvent
+	pending        connList // have unread bytes in their socket or buffer, or much to send
+	held           heldConns
+	readBuf        []byte
+	writeBuf       []byte // the shared write buffer, nil while a connection uses it
+	stopping       bool
+	yielder        yielder
+	batch          readBatch
 
-	mu        sync.Mutex
-	posted    []func()
-	postedOld []func() // the memory of the last turn's
-	ended     bool
-	awake     atomic.Bool // a wake-up is under way
+	mu          sync.Mutex
+	posted      []func()
+	postedSpare []func() // the memory of the last turn's
+	closed      bool
+	wakePending atomic.Bool // a wake-up is under way
 }
 
 // list is connections that the loop is to see to.
-type list struct {
+type connList struct {
 	conns []*epollConn
-	old   []*epollConn // the memory of the last list
+	spare []*epollConn // the memory of the last list
 }
 
-func (l *list) add(c *epollConn) { l.conns = append(l.conns, c) }
+func (l *connList) add(c *epollConn) { l.conns = append(l.conns, c) }
 
 // take calls f with those on the list, which begins anew.
-func (l *list) take(f func(*epollConn)) {
+func (l *connList) drain(f func(*epollConn)) {
 	if len(l.conns) == 0 {
 		return
 	}
-	now := l.conns
-	l.conns = l.old[:0]
-	for _, c := range now {
+	conns := l.conns
+	l.conns = l.spare[:0]
+	for _, c := range conns {
 		f(c)
 	}
-	clear(now)
-	l.old = now
+	clear(conns)
+	l.spare = conns
 }
 
 func newLoop(d *Epoll) (*loop, error) {
@@ -229,13 +229,13 @@ func newLoop(d *Epoll) (*loop, error) {
 	}
 	l := &loop{
 		driver: d, worker: d.handler.NewWorker(), epfd: epfd, wakefd: wakefd,
-		read: make([]byte, ReadBuffer), scratch: make([]byte, 0, writeBuffer),
-		yielder: yielder{next: 1},
+		readBuf: make([]byte, ReadBufferSize), writeBuf: make([]byte, 0, writeBufferSize),
+		yielder: yielder{backoff: 1},
 	}
-	moved := func() { l.held.asked = false }
+	moved := func() { l.held.watching = false }
 	l.held.wake = func() { l.post(moved) }
 	if err := l.register(wakefd, unix.EPOLLIN|unix.EPOLLET, int32(wakefd), 0); err != nil {
-		l.end()
+		l.close()
 		return nil, err
 	}
 	return l, nil
@@ -253,11 +253,11 @@ func (l *loop) register(fd int, events uint32, index, generation int32) error {
 func (l *loop) post(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ended {
+	if l.closed {
 		return false
 	}
 	l.posted = append(l.posted, f)
-	if l.awake.CompareAndSwap(false, true) {
+	if l.wakePending.CompareAndSwap(false, true) {
 		// Any write is an edge, so nobody need read the counter. One write a
 		// turn does not fill it in the life of a machine.
 		one := uint64(1)
@@ -268,7 +268,7 @@ func (l *loop) post(f func()) bool {
 
 // run runs the loop's turns.
 func (l *loop) run() {
-	defer l.driver.done.Done()
+	defer l.driver.wg.Done()
 	step := func() {}
 	if len(l.driver.loops) == 1 {
 		step = l.driver.nesting.step
@@ -276,7 +276,7 @@ func (l *loop) run() {
 	for !l.stopping {
 		n := l.wait()
 		step()
-		l.turn(n)
+		l.iterate(n)
 		step()
 	}
 	step()
@@ -285,18 +285,18 @@ func (l *loop) run() {
 
 // turn handles the first n events, and those that gather finds. Posted functions come first: a message that was posted before a client
 // sent its next command is sent before that command is answered.
-func (l *loop) turn(n int) {
+func (l *loop) iterate(n int) {
 	for handled := 0; ; {
 		l.runPosted()
 		for i := 0; i < n; {
-			if together := l.arrived(l.events[i:n]); together > 0 {
-				i += together
+			if served := l.serveBatch(l.events[i:n]); served > 0 {
+				i += served
 				continue
 			}
-			l.event(&l.events[i])
+			l.handleEvent(&l.events[i])
 			i++
 		}
-		l.runAgain()
+		l.runPending()
 		l.runPosted()
 		handled += n
 		if n = l.pollMore(handled); n == 0 {
@@ -304,16 +304,16 @@ func (l *loop) turn(n int) {
 		}
 	}
 	mayYield := l.driver.handler.EndIteration(l.worker)
-	l.yielder.mayYield = l.letGo() && mayYield
+	l.yielder.mayYield = l.releaseHeld() && mayYield
 }
 
 // wait blocks until something is ready, unless there is work left.
 func (l *loop) wait() int {
 	switch {
-	case len(l.again.conns) > 0:
+	case len(l.pending.conns) > 0:
 		return l.poll(0, 0)
-	case l.driver.ownProcs:
-		if n := l.poll(0, ownedWait); n != 0 {
+	case l.driver.dedicatedProcs:
+		if n := l.poll(0, rawWaitMillis); n != 0 {
 			return n + l.yielder.yield(l, n)
 		}
 	}
@@ -328,13 +328,13 @@ func (l *loop) wait() int {
 // any goroutine is in a system call that the runtime knows of, its monitor thread looks every 20 µs,
 // which was a tenth of a loaded node's CPU. To stop the goroutine, the runtime sends a signal, which
 // ends the wait.
-const ownedWait = 10
+const rawWaitMillis = 10
 
 // poll waits up to timeout milliseconds without telling the runtime. It appends to the first have
 // events, fewer than maxEvents, and returns how many it has added.
-func (l *loop) poll(have, timeout int) int {
+func (l *loop) poll(offset, timeout int) int {
 	n, _, err := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epfd),
-		uintptr(unsafe.Pointer(&l.events[have])), uintptr(maxEvents-have), uintptr(timeout), 0, 0)
+		uintptr(unsafe.Pointer(&l.events[offset])), uintptr(maxEvents-offset), uintptr(timeout), 0, 0)
 	switch err {
 	case 0:
 		return int(n)
@@ -345,16 +345,16 @@ func (l *loop) poll(have, timeout int) int {
 }
 
 // event handles one ready descriptor.
-func (l *loop) event(ev *unix.EpollEvent) {
+func (l *loop) handleEvent(ev *unix.EpollEvent) {
 	if ev.Pad != 0 {
 		if c := l.conn(ev); c != nil {
-			c.ready(ev.Events)
+			c.handleEvents(ev.Events)
 		}
 		return
 	}
-	for _, from := range l.listeners {
-		if from.fd == int(ev.Fd) {
-			l.accept(from)
+	for _, ln := range l.listeners {
+		if ln.fd == int(ev.Fd) {
+			l.accept(ln)
 		}
 	}
 	if g := l.driver.nesting.nested.Load(); g != nil && g.loop.epfd == int(ev.Fd) {
@@ -390,44 +390,44 @@ func (l *loop) remove(c *epollConn) {
 	l.free = append(l.free, c.index)
 }
 
-func (l *loop) runAgain() {
-	l.again.take(func(c *epollConn) {
+func (l *loop) runPending() {
+	l.pending.drain(func(c *epollConn) {
 		c.queued = false
 		if !c.closed {
-			c.work()
+			c.process()
 		}
 	})
 }
 
 func (l *loop) runPosted() {
-	if !l.awake.Load() {
+	if !l.wakePending.Load() {
 		return
 	}
-	l.awake.Store(false)
+	l.wakePending.Store(false)
 	l.mu.Lock()
 	list := l.posted
-	l.posted, l.postedOld = l.postedOld[:0], nil
+	l.posted, l.postedSpare = l.postedSpare[:0], nil
 	l.mu.Unlock()
 	for _, f := range list {
 		f()
 	}
 	clear(list)
-	if cap(list) <= keptPosts {
-		l.postedOld = list
+	if cap(list) <= maxRetainedPosts {
+		l.postedSpare = list
 	}
 }
 
 // shutdown ends the loop. It runs what was posted, and sends what the sockets still take.
 func (l *loop) shutdown() {
-	for _, from := range l.listeners {
-		unix.Close(from.fd)
+	for _, ln := range l.listeners {
+		unix.Close(ln.fd)
 	}
 	l.listeners = nil
 	l.runPosted()
-	l.letGo()
+	l.releaseHeld()
 	l.closeAll()
 	l.driver.handler.EndIteration(l.worker)
-	l.end()
+	l.close()
 	// Connections that the accepting loop handed over meanwhile.
 	for _, f := range l.posted {
 		f()
@@ -440,27 +440,27 @@ func (l *loop) closeAll() {
 	for _, c := range l.conns {
 		if c != nil {
 			c.flush()
-			c.shut()
+			c.close()
 		}
 	}
 }
 
 // end closes the loop's descriptors. Nothing can be posted any more.
-func (l *loop) end() {
+func (l *loop) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ended = true
+	l.closed = true
 	unix.Close(l.epfd)
 	unix.Close(l.wakefd)
 }
 
 // listen adds a listening socket.
-func (l *loop) listen(from listener) error {
-	if err := l.register(from.fd, unix.EPOLLIN, int32(from.fd), 0); err != nil {
-		unix.Close(from.fd)
+func (l *loop) listen(ln listener) error {
+	if err := l.register(ln.fd, unix.EPOLLIN, int32(ln.fd), 0); err != nil {
+		unix.Close(ln.fd)
 		return err
 	}
-	l.listeners = append(l.listeners, from)
+	l.listeners = append(l.listeners, ln)
 	return nil
 }
 
@@ -470,7 +470,7 @@ func (l *loop) pauseAccept(listener int) {
 	if unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) != nil {
 		return // then it is tried again at once
 	}
-	time.AfterFunc(acceptRest, func() {
+	time.AfterFunc(acceptBackoff, func() {
 		l.post(func() {
 			ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(listener)}
 			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) // needs no memory, so it cannot fail

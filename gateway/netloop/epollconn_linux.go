@@ -14,27 +14,27 @@ type epollConn struct {
 	Conn
 	loop              *loop
 	sock              int
-	tls               *secured // nil: it has none
-	index, generation int32    // in loop.conns; which connection it is of those that had the index
-	fresh             []byte   // input in loop.read that arrivals has read
-	readable          bool     // the socket may have unread bytes
-	queued            bool     // is in loop.again
-	own               bool     // W.Buf is the connection's own, with output still unsent
+	tls               *tlsState // nil: it has none
+	index, generation int32     // in loop.conns; which connection it is of those that had the index
+	batchInput        []byte    // input in loop.read that arrivals has read
+	readable          bool      // the socket may have unread bytes
+	queued            bool      // is in loop.again
+	ownsBuf           bool      // W.Buf is the connection's own, with output still unsent
 }
 
 // discardBatch is how much unread input of a refused client is read before its connection is
 // closed: the system drops the last reply if a socket is closed with unread input. A client that
 // sends more than this loses it.
-const discardBatch = 1 << 20
+const maxDiscard = 1 << 20
 
-func (l *loop) accept(from listener) {
+func (l *loop) accept(ln listener) {
 	for range acceptBatch {
-		fd, sa, err := unix.Accept4(from.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		fd, sa, err := unix.Accept4(ln.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 		switch err {
 		case nil:
 		case unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM:
-			l.driver.shortage.Tell(err)
-			l.pauseAccept(from.fd)
+			l.driver.acceptErrors.Report(err)
+			l.pauseAccept(ln.fd)
 			return
 		default:
 			return // no more connections, or one that has ended: the next turn tries again
@@ -42,16 +42,16 @@ func (l *loop) accept(from listener) {
 		d := l.driver
 		to := d.loops[int(d.next.Add(1))%len(d.loops)]
 		if to == l {
-			l.open(fd, sa, nil, from.open)
-		} else if !to.post(func() { to.open(fd, sa, nil, from.open) }) {
+			l.open(fd, sa, nil, ln.open)
+		} else if !to.post(func() { to.open(fd, sa, nil, ln.open) }) {
 			unix.Close(fd)
 		}
 	}
 }
 
 // open opens a connection. sa is the client's address, nil: the socket tells it.
-func (l *loop) open(fd int, sa unix.Sockaddr, tls *secured, open Opener) {
-	if l.ended {
+func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
+	if l.closed {
 		unix.Close(fd)
 		return
 	}
@@ -64,8 +64,8 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *secured, open Opener) {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, max(s/keepAliveProbes, 1))
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes)
 	}
-	l.opened = max(l.opened+1, 1) // 0 is for descriptors that are not connections
-	c := &epollConn{loop: l, sock: fd, generation: l.opened}
+	l.lastGeneration = max(l.lastGeneration+1, 1) // 0 is for descriptors that are not connections
+	c := &epollConn{loop: l, sock: fd, generation: l.lastGeneration}
 	c.drv, c.worker, c.gate, c.flushesPerIteration = c, l.worker, &l.driver.gate, true
 	if tls != nil {
 		c.tls, tls.sock = tls, fd
@@ -74,9 +74,9 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *secured, open Opener) {
 	if sa == nil {
 		sa, _ = unix.Getpeername(fd) // if that fails, the client has no address and so no trust
 	}
-	c.Remote = addrText(sa)
+	c.Remote = formatAddr(sa)
 	if local, err := unix.Getsockname(fd); err == nil {
-		c.Local = addrText(local)
+		c.Local = formatAddr(local)
 		if _, ok := local.(*unix.SockaddrUnix); ok {
 			c.Remote = c.Local
 		}
@@ -87,13 +87,13 @@ func (l *loop) open(fd int, sa unix.Sockaddr, tls *secured, open Opener) {
 	if c.session == nil {
 		c.closing = true
 	}
-	c.settle()
+	c.flushAndRequeue()
 	if !c.closed && l.register(fd, allEvents, c.index, c.generation) != nil {
-		c.shut() // the system has no memory to watch it
+		c.close() // the system has no memory to watch it
 	}
 }
 
-func addrText(sa unix.Sockaddr) string {
+func formatAddr(sa unix.Sockaddr) string {
 	switch a := sa.(type) {
 	case *unix.SockaddrInet4:
 		return netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port)).String()
@@ -111,10 +111,10 @@ func (c *epollConn) post(f func()) {
 	c.loop.post(func() {
 		if !c.closed {
 			c.borrowBuffer()
-			c.Await()
+			c.AwaitCommit()
 			f()
 			if !c.closed {
-				c.settle()
+				c.flushAndRequeue()
 			}
 		}
 	})
@@ -123,10 +123,10 @@ func (c *epollConn) post(f func()) {
 func (c *epollConn) postLoop(f func()) { c.loop.post(f) }
 
 // ready handles an event of the socket.
-func (c *epollConn) ready(events uint32) {
+func (c *epollConn) handleEvents(events uint32) {
 	// A Unix socket says EPOLLHUP as soon as its client closes, whose last commands may still be unread.
 	if events&unix.EPOLLERR != 0 || events&unix.EPOLLHUP != 0 && !c.IsUnix() {
-		c.shut()
+		c.close()
 		return
 	}
 	if events&unix.EPOLLRDHUP != 0 {
@@ -135,67 +135,67 @@ func (c *epollConn) ready(events uint32) {
 	if events&(unix.EPOLLIN|unix.EPOLLRDHUP) != 0 {
 		c.readable = true
 	}
-	if events&unix.EPOLLOUT != 0 && c.own {
+	if events&unix.EPOLLOUT != 0 && c.ownsBuf {
 		c.flush()
 		if c.closed {
 			return
 		}
 	}
-	c.work()
+	c.process()
 }
 
 // work gives the session its unread input, or reads once, and sends the replies.
-func (c *epollConn) work() {
-	if c.feed() {
-		c.settle()
+func (c *epollConn) process() {
+	if c.processInput() {
+		c.flushAndRequeue()
 	}
 }
 
 // feed is work without sending. It is false if the connection has ended.
-func (c *epollConn) feed() bool {
-	fresh := c.fresh
-	c.fresh = nil
+func (c *epollConn) processInput() bool {
+	fresh := c.batchInput
+	c.batchInput = nil
 	switch {
-	case !c.stopped(0):
-		if len(fresh) == 0 && !c.unseen && c.readable && c.target == nil {
-			n, ok := c.receive(c.buffer())
+	case !c.inputBlocked(0):
+		if len(fresh) == 0 && !c.unprocessed && c.readable && c.target == nil {
+			n, ok := c.receive(c.readBuffer())
 			if !ok {
 				return false
 			}
-			fresh, c.brief = c.loop.read[:n], c.brief && n == 0
+			fresh, c.shortRead = c.loop.readBuf[:n], c.shortRead && n == 0
 		}
-		if c.unseen || len(fresh) > 0 {
+		if c.unprocessed || len(fresh) > 0 {
 			c.borrowBuffer()
-			c.data(fresh)
+			c.deliver(fresh)
 		}
-		if c.target != nil && c.readable && !c.closed && !c.stopped(0) {
-			return c.fill()
+		if c.target != nil && c.readable && !c.closed && !c.inputBlocked(0) {
+			return c.readIntoTarget()
 		}
 	case len(fresh) > 0: // it was stopped after arrivals had read its input
-		c.in, c.unseen = append(c.in, fresh...), true
+		c.in, c.unprocessed = append(c.in, fresh...), true
 	}
 	return !c.closed
 }
 
 // buffer returns the part of the loop's buffer that the next input is read into.
-func (c *epollConn) buffer() []byte {
-	if c.brief {
-		return c.loop.read[:briefRead]
+func (c *epollConn) readBuffer() []byte {
+	if c.shortRead {
+		return c.loop.readBuf[:shortReadSize]
 	}
-	return c.loop.read
+	return c.loop.readBuf
 }
 
 // fill reads into the session's read target. It is false if the connection has ended.
-func (c *epollConn) fill() bool {
+func (c *epollConn) readIntoTarget() bool {
 	l := c.target
-	n, ok := c.receive(l.Room[l.Have:])
+	n, ok := c.receive(l.Buf[l.Filled:])
 	if !ok {
 		return false
 	}
-	if l.arrived(n) {
+	if l.advance(n) {
 		c.target = nil
 		c.borrowBuffer()
-		c.data(nil)
+		c.deliver(nil)
 	}
 	return !c.closed
 }
@@ -208,7 +208,7 @@ func (c *epollConn) receive(buf []byte) (n int, ok bool) {
 		c.readable = errno == unix.EINTR
 		return 0, true
 	case errno != 0:
-		c.shut()
+		c.close()
 		return 0, false
 	case n == 0:
 		c.readable, c.closing = false, true
@@ -222,39 +222,39 @@ func (c *epollConn) receive(buf []byte) (n int, ok bool) {
 }
 
 // settle sends the output, and queues the connection again if it has unread input.
-func (c *epollConn) settle() {
+func (c *epollConn) flushAndRequeue() {
 	c.flush()
 	if c.closed {
 		return
 	}
-	if c.hangup && c.paused && c.EndOnHangup {
-		c.shut()
+	if c.hangup && c.paused && c.CloseOnHangup {
+		c.close()
 		return
 	}
-	if !c.stopped(0) {
+	if !c.inputBlocked(0) {
 		c.resume()
 	}
 }
 
 // resume implements connDriver.
 func (c *epollConn) resume() {
-	if c.unseen || c.readable {
-		c.later()
+	if c.unprocessed || c.readable {
+		c.requeue()
 	}
 }
 
 // later makes the loop go on with the connection in its next turn.
-func (c *epollConn) later() {
+func (c *epollConn) requeue() {
 	if !c.queued && !c.closed {
 		c.queued = true
-		c.loop.again.add(c)
+		c.loop.pending.add(c)
 	}
 }
 
 // borrowBuffer implements connDriver: one connection at a time uses the shared buffer.
 func (c *epollConn) borrowBuffer() {
-	if !c.own && cap(c.W.Buf) == 0 {
-		c.W.Buf, c.loop.scratch = c.loop.scratch[:0], nil
+	if !c.ownsBuf && cap(c.W.Buf) == 0 {
+		c.W.Buf, c.loop.writeBuf = c.loop.writeBuf[:0], nil
 	}
 }
 
@@ -263,16 +263,16 @@ func (c *epollConn) flush() {
 	if c.closed {
 		return
 	}
-	if c.waits() {
-		c.withhold()
+	if c.dependsOnLog() {
+		c.gateOutput()
 	}
 	sent := 0
 	for sent < len(c.W.Buf) {
-		if sent >= sendAtOnce && (c.own || len(c.W.Buf) > 2*sendAtOnce) { // to send a short rest costs less than to copy it
-			c.later()
+		if sent >= maxWritePerIteration && (c.ownsBuf || len(c.W.Buf) > 2*maxWritePerIteration) { // to send a short rest costs less than to copy it
+			c.requeue()
 			break
 		}
-		n, errno := c.write(c.W.Buf[sent:min(sent+sendAtOnce, len(c.W.Buf))])
+		n, errno := c.write(c.W.Buf[sent:min(sent+maxWritePerIteration, len(c.W.Buf))])
 		if errno == unix.EINTR {
 			continue
 		}
@@ -280,60 +280,60 @@ func (c *epollConn) flush() {
 			break
 		}
 		if errno != 0 {
-			c.shut()
+			c.close()
 			return
 		}
 		sent += n
 	}
-	wasFull := c.own && len(c.W.Buf) >= SoftOutput
-	c.sent(sent)
+	wasFull := c.ownsBuf && len(c.W.Buf) >= SoftOutputLimit
+	c.consumeOutput(sent)
 	if len(c.W.Buf) == 0 && c.held == nil && c.closing {
-		c.discard()
-		c.shut()
+		c.discardInput()
+		c.close()
 		return
 	}
-	if wasFull && !c.stopped(0) {
+	if wasFull && !c.inputBlocked(0) {
 		c.resume()
 	}
 }
 
 // sent removes n bytes of output. The rest moves to a buffer of the connection's own, where the
 // sent part stays until the buffer grows: so a long output is not copied at every step.
-func (c *epollConn) sent(n int) {
+func (c *epollConn) consumeOutput(n int) {
 	rest := c.W.Buf[n:]
 	switch {
 	case len(rest) == 0:
 		c.returnBuffer()
-	case !c.own && cap(c.W.Buf) > keepScratch && len(rest) > cap(c.W.Buf)/4:
-		c.W.Buf, c.own = rest, true // the loop would not keep it
-	case !c.own:
+	case !c.ownsBuf && cap(c.W.Buf) > maxRetainedWriteBuf && len(rest) > cap(c.W.Buf)/4:
+		c.W.Buf, c.ownsBuf = rest, true // the loop would not keep it
+	case !c.ownsBuf:
 		own := append([]byte(nil), rest...)
 		c.returnBuffer()
-		c.W.Buf, c.own = own, true
+		c.W.Buf, c.ownsBuf = own, true
 	default:
 		c.W.Buf = rest
 	}
-	c.left(0)
+	c.updateUnsent(0)
 }
 
 // returnBuffer returns a borrowed buffer to the loop.
 func (c *epollConn) returnBuffer() {
-	if !c.own && cap(c.W.Buf) <= keepScratch && cap(c.W.Buf) > cap(c.loop.scratch) {
-		c.loop.scratch = c.W.Buf[:0]
+	if !c.ownsBuf && cap(c.W.Buf) <= maxRetainedWriteBuf && cap(c.W.Buf) > cap(c.loop.writeBuf) {
+		c.loop.writeBuf = c.W.Buf[:0]
 	}
-	c.W.Buf, c.own = nil, false
+	c.W.Buf, c.ownsBuf = nil, false
 }
 
 // discard reads what is left in the socket.
-func (c *epollConn) discard() {
-	for left := discardBatch; left > 0 && c.readable; left -= len(c.loop.read) {
-		n, errno := rawRead(c.sock, c.loop.read)
-		c.readable = errno == 0 && n == len(c.loop.read)
+func (c *epollConn) discardInput() {
+	for left := maxDiscard; left > 0 && c.readable; left -= len(c.loop.readBuf) {
+		n, errno := rawRead(c.sock, c.loop.readBuf)
+		c.readable = errno == 0 && n == len(c.loop.readBuf)
 	}
 }
 
 // shut implements connDriver.
-func (c *epollConn) shut() {
+func (c *epollConn) close() {
 	if c.closed {
 		return
 	}
@@ -344,9 +344,9 @@ func (c *epollConn) shut() {
 	}
 	unix.Close(c.sock)
 	c.returnBuffer()
-	c.drop()
-	c.left(0)
-	c.in, c.target, c.unseen = nil, nil, false
+	c.dropHeld()
+	c.updateUnsent(0)
+	c.in, c.target, c.unprocessed = nil, nil, false
 	if c.session != nil {
 		c.session.Closed()
 	}
@@ -354,7 +354,7 @@ func (c *epollConn) shut() {
 
 // detach implements connDriver.
 func (c *epollConn) detach() (net.Conn, error) {
-	defer c.shut()
+	defer c.close()
 	fd, err := unix.FcntlInt(uintptr(c.sock), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
@@ -366,7 +366,7 @@ func (c *epollConn) detach() (net.Conn, error) {
 	sock, err := net.FileConn(f)
 	if tls := c.tls; tls != nil && err == nil {
 		c.tls = nil
-		return tls.over(sock)
+		return tls.rebind(sock)
 	}
 	return sock, err
 }

@@ -37,9 +37,9 @@ func TestOutOfFiles(t *testing.T) {
 		}
 		clients[0].session() // the first are taken
 		before := h.turns.Load()
-		const watched = 10 * acceptRest
+		const watched = 10 * acceptBackoff
 		time.Sleep(watched)
-		if iterations := h.turns.Load() - before; iterations > 10*int64(watched/acceptRest) {
+		if iterations := h.turns.Load() - before; iterations > 10*int64(watched/acceptBackoff) {
 			t.Errorf("%d turns while there was nothing to do", iterations)
 		}
 		restore()
@@ -98,9 +98,9 @@ func TestEventOfAClosedConnection(t *testing.T) {
 	done := make(chan struct{})
 	e.c.PostLoop(func() {
 		stale := &unix.EpollEvent{Events: unix.EPOLLHUP | unix.EPOLLIN, Fd: conn.index, Pad: conn.generation + 1}
-		conn.loop.event(stale)
+		conn.loop.handleEvent(stale)
 		conn.loop.remove(conn)
-		conn.loop.event(stale)
+		conn.loop.handleEvent(stale)
 		conn.loop.add(conn)
 		close(done)
 	})
@@ -119,7 +119,7 @@ func TestEndOfInputDoesNotCutReplies(t *testing.T) {
 		if err := unix.SetsockoptInt(e.c.FD(), unix.SOL_SOCKET, unix.SO_SNDBUF, small); err != nil {
 			t.Fatal(err)
 		}
-		const size = SoftOutput / 2 // so little that input is still looked at
+		const size = SoftOutputLimit / 2 // so little that input is still looked at
 		c.send("b%d\n", size)
 		h.await("some is unsent", func() bool { return e.c.Unsent() > 0 })
 		c.CloseWrite()

@@ -17,46 +17,46 @@ import (
 const maxHeld = 64 << 20
 
 // limits tell when a connection is crowded.
-var limits = changelog.Limits{Output: SoftOutput, TotalOutput: maxHeld, Uncommitted: maxHeld}
+var backpressureLimits = changelog.Limits{Output: SoftOutputLimit, TotalOutput: maxHeld, Uncommitted: maxHeld}
 
 // Gate is what the connections of a node have to do with its log.
-type Gate struct {
+type OutputGate struct {
 	Log  *changelog.Log // nil: there is none
 	held atomic.Int64   // bytes of output that wait
 }
 
 // outlet is where the output of a connection leaves.
-type outlet struct {
+type connOutput struct {
 	// W collects output. What a session appends during a call is sent when the
 	// call returns; otherwise Flush sends it.
 	W reply.Writer
 
-	gate                *Gate
+	gate                *OutputGate
 	unsent              atomic.Int64
-	passed              int                    // how much of W the socket may have: it did not take it at once
+	released            int                    // how much of W the socket may have: it did not take it at once
 	held                *changelog.OutputQueue // output that waits for the log, nil: none does
-	listed              bool                   // it will be looked at when more is safe
+	registered          bool                   // it will be looked at when more is safe
 	flushesPerIteration bool                   // the log's readers get all there is at the end of the turn, see letGo
 	// Apart says that the output is frames, each of which waits only for what it depends on
 	// itself: Hold is called after each.
-	Apart bool
+	Framed bool
 }
 
 // waits tells whether output waits for the log, or may have to.
-func (o *outlet) waits() bool { return o.held != nil || o.W.After != 0 }
+func (o *connOutput) dependsOnLog() bool { return o.held != nil || o.W.After != 0 }
 
 // sift takes out of W what must not leave yet, and brings what has waited and may. The log's
 // readers get what there is before that: with one that has it safe at once nobody waits. It
 // returns up to where the log is safe.
-func (o *outlet) sift() (committed uint64) {
+func (o *connOutput) applyGate() (committed uint64) {
 	if o.flushesPerIteration {
 		o.gate.Log.FlushIfLocal()
 	} else {
 		o.gate.Log.Flush()
 	}
 	committed = o.gate.Log.Committed()
-	if !o.Apart && (o.held != nil || o.W.After > committed) {
-		o.keepBack(o.passed)
+	if !o.Framed && (o.held != nil || o.W.After > committed) {
+		o.holdFrom(o.released)
 	}
 	if o.W.After = 0; o.held == nil {
 		return committed
@@ -65,26 +65,26 @@ func (o *outlet) sift() (committed uint64) {
 	o.W.Buf = append(o.W.Buf, out...)
 	o.gate.held.Add(-int64(len(out)))
 	if o.held.Empty() {
-		o.forget()
+		o.recycleHeld()
 	}
 	return committed
 }
 
 // queues are empty ones, as connections wait again and again.
-var queues = sync.Pool{New: func() any { return &changelog.OutputQueue{} }}
+var heldPool = sync.Pool{New: func() any { return &changelog.OutputQueue{} }}
 
 // forget gives the queue of held output back, whose output was taken, or is not needed.
-func (o *outlet) forget() {
+func (o *connOutput) recycleHeld() {
 	if o.held.Reset() {
-		queues.Put(o.held)
+		heldPool.Put(o.held)
 	}
 	o.held = nil
 }
 
 // keepBack makes what stands in W from an offset on wait for W.After.
-func (o *outlet) keepBack(from int) {
+func (o *connOutput) holdFrom(from int) {
 	if o.held == nil {
-		o.held = queues.Get().(*changelog.OutputQueue)
+		o.held = heldPool.Get().(*changelog.OutputQueue)
 	}
 	out := o.W.Buf[from:]
 	o.held.Add(out, o.W.After)
@@ -94,39 +94,39 @@ func (o *outlet) keepBack(from int) {
 
 // Hold ends a frame that begins at an offset in W, see Apart. Frames that wait keep their order; others
 // overtake them.
-func (o *outlet) Hold(from int) {
+func (o *connOutput) EndFrame(from int) {
 	if o.W.After != 0 && o.W.After > o.gate.Log.Committed() {
-		o.keepBack(from)
+		o.holdFrom(from)
 	}
 	o.W.After = 0
 }
 
 // Log returns the node's log, nil if there is none.
-func (o *outlet) Log() *changelog.Log { return o.gate.Log }
+func (o *connOutput) Log() *changelog.Log { return o.gate.Log }
 
 // Await makes what is written from now on wait for all that the node has done so far.
-func (o *outlet) Await() {
+func (o *connOutput) AwaitCommit() {
 	if l := o.gate.Log; l != nil {
 		o.W.After = max(o.W.After, l.Last())
 	}
 }
 
 // Waive takes Await back for a reply that tells nothing of keys. It has no effect behind other output, which may depend on the log.
-func (o *outlet) Waive() {
+func (o *connOutput) SkipCommitWait() {
 	if len(o.W.Buf) == 0 {
 		o.W.After = 0
 	}
 }
 
 // crowded tells whether so much waits for the log that the client is not to be read.
-func (o *outlet) crowded() bool {
-	return o.held != nil && limits.Exceeded(o.held, o.gate.held.Load(), o.gate.Log)
+func (o *connOutput) overLimit() bool {
+	return o.held != nil && backpressureLimits.Exceeded(o.held, o.gate.held.Load(), o.gate.Log)
 }
 
 // drop forgets what waits, as the connection has ended.
-func (o *outlet) drop() {
+func (o *connOutput) dropHeld() {
 	if o.held != nil {
 		o.gate.held.Add(-int64(o.held.Len()))
-		o.forget()
+		o.recycleHeld()
 	}
 }

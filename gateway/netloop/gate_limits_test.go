@@ -46,8 +46,8 @@ func TestGateLimits(t *testing.T) {
 		writes        bool
 		limit         int
 	}{
-		{"output of a client", 1, 8 * SoftOutput, false, SoftOutput},
-		{"output of all", 100, SoftOutput, false, maxHeld},
+		{"output of a client", 1, 8 * SoftOutputLimit, false, SoftOutputLimit},
+		{"output of all", 100, SoftOutputLimit, false, maxHeld},
 		{"records", 2, maxHeld * 3 / 4, true, maxHeld},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -60,7 +60,7 @@ func TestGateLimits(t *testing.T) {
 				for before := int64(0); before != f.taken.Load(); time.Sleep(100 * time.Millisecond) {
 					before = f.taken.Load()
 				}
-				if most := int64(c.limit + 2*c.clients*ReadBuffer); f.taken.Load() > most {
+				if most := int64(c.limit + 2*c.clients*ReadBufferSize); f.taken.Load() > most {
 					t.Errorf("portable %v: %d bytes were taken, more than %d", portable, f.taken.Load(), most)
 				}
 				slow.Close()

@@ -47,7 +47,7 @@ func TestGiveUp(t *testing.T) {
 		if n, err := conn.Read(b); n != 0 || err == io.EOF {
 			t.Errorf("portable %v: it has answered %d bytes, or ended: %v", portable, n, err)
 		}
-		d.GiveUp()
+		d.CloseHeldConns()
 		_ = conn.SetReadDeadline(time.Now().Add(patience))
 		if n, err := conn.Read(b); n != 0 || err != io.EOF {
 			t.Errorf("portable %v: %d bytes, %v", portable, n, err)

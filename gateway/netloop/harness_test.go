@@ -72,7 +72,7 @@ func (h *house) EndIteration(any) (mayYield bool) {
 	return true
 }
 
-func (h *house) Arrived(_ any, list []Arrival) {
+func (h *house) Prefetch(_ any, list []Input) {
 	h.together.Store(max(h.together.Load(), int64(len(list))))
 	for _, a := range list {
 		e, ok := a.Session.(*echo)
@@ -126,14 +126,14 @@ func (e *echo) Closed() {
 
 func (e *echo) Data(in []byte) (consumed int) {
 	defer e.enter()()
-	if e.c.Paused() || e.c.Closing() || len(e.c.W.Buf) >= SoftOutput {
+	if e.c.Paused() || e.c.Closing() || len(e.c.W.Buf) >= SoftOutputLimit {
 		e.h.t.Error("Data was called on a connection that must wait")
 	}
 	if !bytes.HasPrefix(in, e.shown) {
 		e.h.t.Errorf("shown %.20q, given %.20q", e.shown, in)
 	}
 	e.shown = nil
-	for !e.c.Paused() && !e.c.Closing() && len(e.c.W.Buf) < SoftOutput {
+	for !e.c.Paused() && !e.c.Closing() && len(e.c.W.Buf) < SoftOutputLimit {
 		n := bytes.IndexByte(in[consumed:], '\n')
 		if n < 0 {
 			break
@@ -167,7 +167,7 @@ func (e *echo) do(line string) {
 			e.c.W.Raw([]byte("s\n"))
 		})
 	case 'p', 'P':
-		e.c.EndOnHangup = line[0] == 'P'
+		e.c.CloseOnHangup = line[0] == 'P'
 		e.c.Pause()
 	case 'q':
 		e.c.W.Raw([]byte("bye\n"))

@@ -22,7 +22,7 @@ func TestIdleConnectionsTakeLittleMemory(t *testing.T) {
 	for name, most := range map[string]int64{"loops": maxIdle, "portable": maxIdlePortable} {
 		t.Run(name, func(t *testing.T) {
 			cfg := gateway.DefaultConfig()
-			cfg.Port, cfg.PortGiven, cfg.Portable, cfg.Shards = 0, true, name == "portable", 16
+			cfg.Port, cfg.PortExplicit, cfg.Portable, cfg.Shards = 0, true, name == "portable", 16
 			cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
 			g, err := gateway.Start(cfg)
 			if err != nil {

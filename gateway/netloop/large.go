@@ -11,8 +11,8 @@ const (
 	// firstRoom is the most memory that a LargeRead takes before anything has arrived. After
 	// that it takes roomFactor times as much as has arrived, so nobody gets memory for an
 	// announcement alone.
-	firstRoom  = 16 << 20
-	roomFactor = 4
+	initialLargeRead = 16 << 20
+	largeReadGrowth  = 4
 )
 
 // LargeRead reads a long piece of input of known length into an extent, which a shard can take
@@ -31,42 +31,42 @@ func (t *LargeRead) Size() int { return t.size }
 
 // Begin makes c read size bytes, of which begin has arrived already. The session must have
 // consumed all of its input. total, if not nil, counts what has arrived until Take or Drop.
-func (t *LargeRead) Begin(c *Conn, begin []byte, size int, total *atomic.Int64) {
-	t.size, t.extent = size, data.NewExtent(min(size, max(firstRoom, len(begin)+1)))
-	t.target = ReadTarget{Room: t.room(), Total: total}
-	t.target.Put(begin)
+func (t *LargeRead) Begin(c *Conn, prefix []byte, size int, total *atomic.Int64) {
+	t.size, t.extent = size, data.NewExtent(min(size, max(initialLargeRead, len(prefix)+1)))
+	t.target = ReadTarget{Buf: t.buffer(), Total: total}
+	t.target.Put(prefix)
 	c.ReadInto(&t.target)
 }
 
-func (t *LargeRead) room() []byte { return t.extent.Bytes()[:min(t.size, len(t.extent.Bytes()))] }
+func (t *LargeRead) buffer() []byte { return t.extent.Bytes()[:min(t.size, len(t.extent.Bytes()))] }
 
 // Whole tells whether all has arrived. Otherwise it makes room for more. Call it whenever the
 // session is called while the read is active.
-func (t *LargeRead) Whole(c *Conn) bool {
-	if t.target.Have == t.size {
+func (t *LargeRead) Complete(c *Conn) bool {
+	if t.target.Filled == t.size {
 		return true
 	}
-	larger := data.NewExtent(min(t.size, roomFactor*t.target.Have))
-	bulk.Copy(larger.Bytes(), t.target.Room)
+	larger := data.NewExtent(min(t.size, largeReadGrowth*t.target.Filled))
+	bulk.Copy(larger.Bytes(), t.target.Buf)
 	t.extent.Release()
 	t.extent = larger
-	t.target.Room = t.room()
+	t.target.Buf = t.buffer()
 	c.ReadInto(&t.target)
 	return false
 }
 
 // Take returns what was read and the extent that holds it, which the caller owns then.
 func (t *LargeRead) Take() (*data.Extent, []byte) {
-	e, all := t.extent, t.target.Room
+	e, all := t.extent, t.target.Buf
 	t.extent = nil
-	t.Drop()
+	t.Release()
 	return e, all
 }
 
 // Drop ends the read and releases its memory.
-func (t *LargeRead) Drop() {
+func (t *LargeRead) Release() {
 	if t.target.Total != nil {
-		t.target.Total.Add(-int64(t.target.Have))
+		t.target.Total.Add(-int64(t.target.Filled))
 	}
 	if t.extent != nil {
 		t.extent.Release()

@@ -15,14 +15,14 @@ import (
 
 const (
 	// heldUp is after how long in one turn, or up to twice that, an outer loop is held up.
-	heldUp = 10 * time.Millisecond
+	outerStallTimeout = 10 * time.Millisecond
 	// busyFor is how long a nested loop keeps to its own goroutine after it had more input than one turn takes.
-	busyFor = 100 * time.Millisecond
+	nestedBusyPeriod = 100 * time.Millisecond
 )
 
 // nesting is what a driver has for a loop that is nested in its own.
 type nesting struct {
-	nested atomic.Pointer[nested]
+	nested atomic.Pointer[nestedLoop]
 	// turns grows at the begin and at the end of each turn, so it is odd during one. It stays odd when the loop has ended.
 	iterations atomic.Uint64
 }
@@ -31,113 +31,113 @@ type nesting struct {
 func (h *nesting) step() {
 	h.iterations.Add(1)
 	if in := h.nested.Load(); in != nil && in.parked.Load() {
-		in.stir()
+		in.wake()
 	}
 }
 
 // nested is a loop whose turns an outer loop may run.
-type nested struct {
+type nestedLoop struct {
 	loop, outer *loop
-	quick       func() bool // see Options.Quick
+	nonBlocking func() bool // see Options.Quick
 
-	running sync.Mutex  // held by who runs the loop's turns
-	wanted  atomic.Bool // the outer loop leaves the next turn to the nested loop's goroutine
-	parked  atomic.Bool // that waits for the outer loop's next turn
-	stirred chan struct{}
+	runMu    sync.Mutex  // held by who runs the loop's turns
+	handBack atomic.Bool // the outer loop leaves the next turn to the nested loop's goroutine
+	parked   atomic.Bool // that waits for the outer loop's next turn
+	wakeup   chan struct{}
 }
 
 // nest nests a loop in that of o.Outer. It returns nil unless both drivers have one loop.
-func nest(l *loop, o *Options) *nested {
+func nest(l *loop, o *Options) *nestedLoop {
 	d, ok := o.Outer.(*Epoll)
 	if !ok || len(d.loops) != 1 || o.Loops != 1 {
 		return nil
 	}
-	in := &nested{loop: l, outer: d.loops[0], quick: o.Quick, stirred: make(chan struct{}, 1)}
+	in := &nestedLoop{loop: l, outer: d.loops[0], nonBlocking: o.NonBlocking, wakeup: make(chan struct{}, 1)}
 	d.nesting.nested.Store(in)
 	return in
 }
 
-func (in *nested) stir() {
+func (nl *nestedLoop) wake() {
 	select {
-	case in.stirred <- struct{}{}:
+	case nl.wakeup <- struct{}{}:
 	default:
 	}
 }
 
 // runTurn runs a turn of the nested loop. The outer loop calls it when the nested loop has events.
-func (in *nested) runIteration() {
-	if in.wanted.Load() || !in.running.TryLock() {
+func (nl *nestedLoop) runIteration() {
+	if nl.handBack.Load() || !nl.runMu.TryLock() {
 		return
 	}
-	defer in.running.Unlock()
-	l, n := in.loop, 0
-	if in.quick() && !l.stopping {
-		in.outer.awake.Store(true) // what the turn posts to the outer loop is run in the outer loop's turn, and need not wake it
+	defer nl.runMu.Unlock()
+	l, n := nl.loop, 0
+	if nl.nonBlocking() && !l.stopping {
+		nl.outer.wakePending.Store(true) // what the turn posts to the outer loop is run in the outer loop's turn, and need not wake it
 		n = l.poll(0, 0)
-		l.turn(n)
+		l.iterate(n)
 	}
-	if n == maxEvents || len(l.again.conns) > 0 || l.stopping || !in.quick() {
-		in.wanted.Store(true)
-		in.stir()
+	if n == maxEvents || len(l.pending.conns) > 0 || l.stopping || !nl.nonBlocking() {
+		nl.handBack.Store(true)
+		nl.wake()
 	}
 }
 
 // run is the nested loop's own goroutine.
-func (in *nested) run() {
-	l, iterations := in.loop, &in.outer.driver.nesting.iterations
-	defer l.driver.done.Done()
-	in.running.Lock()
-	defer in.running.Unlock()
+func (nl *nestedLoop) run() {
+	l, iterations := nl.loop, &nl.outer.driver.nesting.iterations
+	defer l.driver.wg.Done()
+	nl.runMu.Lock()
+	defer nl.runMu.Unlock()
 	var stuck uint64 // the outer loop's turn that has held it up
 	var busy time.Time
 	for !l.stopping {
-		if len(l.again.conns) > 0 {
+		if len(l.pending.conns) > 0 {
 			busy = time.Now()
-		} else if iterations.Load() != stuck && time.Since(busy) > busyFor && in.quick() {
-			stuck = in.standBy()
+		} else if iterations.Load() != stuck && time.Since(busy) > nestedBusyPeriod && nl.nonBlocking() {
+			stuck = nl.standBy()
 		}
 		if !l.stopping {
-			l.turn(l.wait())
+			l.iterate(l.wait())
 		}
 	}
 	l.shutdown()
 }
 
 // standBy leaves the turns to the outer loop, until that wants to be rid of them or is held up. In that case it returns the outer loop's turn.
-func (in *nested) standBy() (stuck uint64) {
-	in.wanted.Store(false)
-	in.running.Unlock()
-	defer in.running.Lock()
-	iterations := &in.outer.driver.nesting.iterations
-	if !in.watch(unix.EPOLL_CTL_ADD) { // which reports what is ready already
+func (nl *nestedLoop) standBy() (stuck uint64) {
+	nl.handBack.Store(false)
+	nl.runMu.Unlock()
+	defer nl.runMu.Lock()
+	iterations := &nl.outer.driver.nesting.iterations
+	if !nl.watch(unix.EPOLL_CTL_ADD) { // which reports what is ready already
 		return iterations.Load()
 	}
-	defer in.watch(unix.EPOLL_CTL_DEL)
-	tick := time.NewTimer(heldUp)
+	defer nl.watch(unix.EPOLL_CTL_DEL)
+	tick := time.NewTimer(outerStallTimeout)
 	defer tick.Stop()
-	for !in.wanted.Load() {
+	for !nl.handBack.Load() {
 		seen := iterations.Load()
-		tick.Reset(heldUp)
+		tick.Reset(outerStallTimeout)
 		select {
-		case <-in.stirred:
+		case <-nl.wakeup:
 			continue
 		case <-tick.C:
 		}
 		if seen%2 == 1 && iterations.Load() == seen {
 			return seen
 		}
-		if in.parked.Store(true); iterations.Load() == seen { // an idle node is not woken for this
-			<-in.stirred
+		if nl.parked.Store(true); iterations.Load() == seen { // an idle node is not woken for this
+			<-nl.wakeup
 		}
-		in.parked.Store(false)
+		nl.parked.Store(false)
 	}
 	return 0
 }
 
 // watch makes the outer loop hear of the nested loop's events, or ends that, and tells whether it could.
-func (in *nested) watch(operation int) bool {
-	in.outer.mu.Lock()
-	defer in.outer.mu.Unlock()
-	ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(in.loop.epfd)}
-	return !in.outer.ended && unix.EpollCtl(in.outer.epfd, operation, in.loop.epfd, &ev) == nil
+func (nl *nestedLoop) watch(operation int) bool {
+	nl.outer.mu.Lock()
+	defer nl.outer.mu.Unlock()
+	ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(nl.loop.epfd)}
+	return !nl.outer.closed && unix.EpollCtl(nl.outer.epfd, operation, nl.loop.epfd, &ev) == nil
 }

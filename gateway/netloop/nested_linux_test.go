@@ -37,7 +37,7 @@ func TestNested(t *testing.T) {
 	var thread atomic.Int64
 	var slow atomic.Bool
 	outer.loops[0].post(func() { runtime.LockOSThread(); thread.Store(int64(unix.Gettid())) })
-	nested, err := NewEpoll(Options{Loops: 1, Outer: outer, Quick: func() bool { return !slow.Load() }}, &house{}, keepAlive)
+	nested, err := NewEpoll(Options{Loops: 1, Outer: outer, NonBlocking: func() bool { return !slow.Load() }}, &house{}, keepAlive)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,8 +74,8 @@ func TestNested(t *testing.T) {
 	slow.Store(true)
 	until("", "own")
 	slow.Store(false)
-	until(strings.Repeat("x", 16*ReadBuffer), "outer")
-	time.Sleep(5 * heldUp) // so that the nested loop's goroutine is parked
+	until(strings.Repeat("x", 16*ReadBufferSize), "outer")
+	time.Sleep(5 * outerStallTimeout) // so that the nested loop's goroutine is parked
 	outer.Close()
 	until("", "own")
 }

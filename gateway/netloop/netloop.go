@@ -11,26 +11,26 @@ import (
 
 const (
 	// ReadBuffer is what a loop reads at once: some hundred pipelined commands.
-	ReadBuffer = 64 << 10
+	ReadBufferSize = 64 << 10
 	// SoftOutput is how much unsent output a connection may have before its session gets no
 	// more input: enough to keep a socket busy.
-	SoftOutput = 1 << 20
+	SoftOutputLimit = 1 << 20
 	// sendAtOnce is how much output of one connection a loop sends before it serves others: what the system does in about a
 	// millisecond. With less, replies with values of a megabyte would be copied, as what is left moves to another buffer.
-	sendAtOnce = 1 << 20
+	maxWritePerIteration = 1 << 20
 	// writeBuffer is the size of the write buffer that the connections of a loop share,
 	// until one needs more.
-	writeBuffer = 64 << 10
+	writeBufferSize = 64 << 10
 	// keepScratch is the largest shared write buffer that is kept between turns.
-	keepScratch = 4 << 20
+	maxRetainedWriteBuf = 4 << 20
 	// acceptRest is how long a listener pauses when the process or the system has no files or
 	// memory for another connection: to try again at once would spin.
-	acceptRest = 50 * time.Millisecond
+	acceptBackoff = 50 * time.Millisecond
 	// keepAliveProbes is how many unanswered keepalive probes end a connection.
 	// They are sent so often that all of them take one more keepalive time.
 	keepAliveProbes = 3
 	// keptPosts is the longest list of posted functions whose memory is kept.
-	keptPosts = 4096
+	maxRetainedPosts = 4096
 )
 
 // Session is the protocol side of a connection. All calls come from the
@@ -62,18 +62,18 @@ type Handler interface {
 	EndIteration(worker any) (mayYield bool)
 	// Arrived gets the input of several connections of a loop before the first of them is
 	// served. It must not keep the list, nor the input.
-	Arrived(worker any, list []Arrival)
+	Prefetch(worker any, list []Input)
 }
 
 // Gatherer is a worker that sends to other nodes at the end of a turn, see Handler.Turn.
-type Gatherer interface {
+type Coalescer interface {
 	// Answer sends the replies that are ready, and tells whether there is something for other nodes. The turn may go on after it.
-	Answer() (sends bool)
+	FlushReplies() (sends bool)
 }
 
 // Arrival is the input of a session that has no older input left. The session gets it in this
 // turn, unless its connection is closed or paused before.
-type Arrival struct {
+type Input struct {
 	Session Session
 	In      []byte
 }
@@ -84,13 +84,13 @@ type Options struct {
 	Portable bool // the driver of every system, in place of them
 	// OwnProcs tells that GOMAXPROCS has been raised by one for each loop, so that a loop may
 	// keep its processor while it waits for clients.
-	OwnProcs bool
+	DedicatedProcs bool
 	// Log, if not nil, is what output waits for: see Gate.
 	Log *changelog.Log
 	// Outer, if it has one loop as this driver has, runs this one's turns while they are short and it is not held up itself.
 	// Quick tells whether sessions return at once just now; any goroutine calls it.
-	Outer Driver
-	Quick func() bool
+	Outer       Driver
+	NonBlocking func() bool
 }
 
 // Driver serves connections until it is closed.
@@ -98,7 +98,7 @@ type Driver interface {
 	// Serve takes over a listening TCP or Unix socket, whose connections open opens.
 	Serve(l net.Listener, open Opener) error
 	// Refuse closes the listening sockets: who wants to connect is refused, and finds another server if it knows one.
-	Refuse()
+	CloseListeners()
 	// Adopt gives an existing connection to the loop that has this worker; open opens its
 	// session. The driver owns the socket from then on, even after an error.
 	Adopt(sock net.Conn, worker any, open Opener) error
@@ -106,7 +106,7 @@ type Driver interface {
 	// where each connection has a loop of its own.
 	Workers() []any
 	// GiveUp ends the connections whose output waits for the log: nobody will know what has become of their commands.
-	GiveUp()
+	CloseHeldConns()
 	// Close sends what the sockets take at once, ends all connections, and waits until all
 	// sessions are closed.
 	Close()
@@ -115,23 +115,23 @@ type Driver interface {
 // Conn is one connection. Its methods are for its loop only, but for Post,
 // PostLoop, Worker, Unsent and Arrived.
 type Conn struct {
-	outlet
-	inlet
+	connOutput
+	connInput
 	// Remote and Local are addresses as text, "ip:port". Those of a Unix socket are both "path:0".
 	Remote, Local string
 	// EndOnHangup ends a paused connection as soon as its client hangs up. Otherwise a hangup is
 	// noticed after the connection was resumed and its last reply sent.
-	EndOnHangup bool
+	CloseOnHangup bool
 
-	session Session
-	worker  any
-	paused  bool
-	closing bool // end after the output is sent
-	closed  bool
-	hangup  bool // the client sends no more, though some may be unread
-	unseen  bool // in holds what the session has not been asked about
-	in      []byte
-	drv     connDriver
+	session     Session
+	worker      any
+	paused      bool
+	closing     bool // end after the output is sent
+	closed      bool
+	hangup      bool // the client sends no more, though some may be unread
+	unprocessed bool // in holds what the session has not been asked about
+	in          []byte
+	drv         connDriver
 }
 
 // connDriver is a driver's side of one connection.
@@ -140,7 +140,7 @@ type connDriver interface {
 	postLoop(f func())
 	borrowBuffer()
 	flush()
-	shut()
+	close()
 	resume()
 	fd() int
 	detach() (net.Conn, error)
@@ -187,7 +187,7 @@ func (c *Conn) Flush() { c.drv.flush() }
 func (c *Conn) CloseAfterReply() { c.closing = true }
 
 // Close ends the connection now.
-func (c *Conn) Close() { c.drv.shut() }
+func (c *Conn) Close() { c.drv.close() }
 
 // Detach ends the connection for its loop, and returns its socket for others to go on with. The session must have
 // consumed all input, and output that was not flushed is lost. After an error the socket is closed.
@@ -211,12 +211,12 @@ const noAddress = "?:0"
 func (c *Conn) Unread() int { return len(c.in) }
 
 // stopped tells whether the session must not get input now. queued is the unsent output beside W.
-func (c *Conn) stopped(queued int) bool {
-	return c.paused || c.closing || len(c.W.Buf)+queued >= SoftOutput || c.crowded()
+func (c *Conn) inputBlocked(queued int) bool {
+	return c.paused || c.closing || len(c.W.Buf)+queued >= SoftOutputLimit || c.overLimit()
 }
 
 // data gives the session its unread input, followed by fresh. The caller reuses the memory of fresh.
-func (c *Conn) data(fresh []byte) {
+func (c *Conn) deliver(fresh []byte) {
 	fresh, full := c.fillTarget(fresh)
 	if !full {
 		return
@@ -226,22 +226,22 @@ func (c *Conn) data(fresh []byte) {
 		c.in = bulk.Append(c.in, fresh)
 		all = c.in
 	}
-	c.unseen = false
+	c.unprocessed = false
 	used := c.session.Data(all)
 	if c.closed {
 		return
 	}
-	c.keep(all[used:], used)
-	c.unseen = len(c.in) > 0 && c.stopped(0)
+	c.retainInput(all[used:], used)
+	c.unprocessed = len(c.in) > 0 && c.inputBlocked(0)
 }
 
 // keep stores unread input. Fresh bytes get a buffer of their own; kept ones stay in theirs, unless
 // a long command before them has left it mostly empty.
-func (c *Conn) keep(rest []byte, used int) {
+func (c *Conn) retainInput(rest []byte, used int) {
 	switch {
 	case len(rest) == 0:
 		c.in = nil
-	case len(c.in) == 0 || used > ReadBuffer && len(rest) <= used:
+	case len(c.in) == 0 || used > ReadBufferSize && len(rest) <= used:
 		c.in = append(make([]byte, 0, len(rest)+len(rest)/4), rest...)
 	default:
 		c.in = rest
@@ -249,9 +249,9 @@ func (c *Conn) keep(rest []byte, used int) {
 }
 
 // left notes what is unsent: what W has, and so many bytes beside it.
-func (c *Conn) left(queued int) {
-	c.passed = len(c.W.Buf)
-	n := int64(c.passed + queued)
+func (c *Conn) updateUnsent(queued int) {
+	c.released = len(c.W.Buf)
+	n := int64(c.released + queued)
 	if c.held != nil {
 		n += int64(c.held.Len())
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Pair returns two connected sockets.
-func Pair() (a, b net.Conn, err error) {
+func SocketPair() (a, b net.Conn, err error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, nil, fmt.Errorf("socket pair: %w", err)

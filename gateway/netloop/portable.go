@@ -11,13 +11,13 @@ import (
 
 const (
 	// portableRead is what a connection reads at first; an idle one keeps it.
-	portableRead = 1 << 10
+	portableReadSize = 1 << 10
 	// readAhead is how much input of a paused connection is taken in order to
 	// notice that its client hangs up. If the client sends more while it waits for a reply, a hangup is
 	// noticed after the reply.
 	readAhead = 1 << 20
 	// writeStep is how much is written at once, so that what is unsent is known.
-	writeStep = 256 << 10
+	writeChunkSize = 256 << 10
 	// closeGrace is how long the sockets may take to accept the last output when
 	// the driver is closed.
 	closeGrace = 100 * time.Millisecond
@@ -27,13 +27,13 @@ const (
 // at most. One owns it and is its loop, one reads, and one writes while there
 // is something to write.
 type Portable struct {
-	handler   Handler
-	keepAlive func() int // seconds, 0: off
-	stop      chan struct{}
-	done      sync.WaitGroup
-	shortage  Shortage
-	gate      Gate
-	held      sync.Map // connections with output that waits for the log
+	handler      Handler
+	keepAlive    func() int // seconds, 0: off
+	stop         chan struct{}
+	wg           sync.WaitGroup
+	acceptErrors AcceptErrorLog
+	gate         OutputGate
+	held         sync.Map // connections with output that waits for the log
 
 	mu        sync.Mutex
 	closed    bool
@@ -43,7 +43,7 @@ type Portable struct {
 // NewPortable returns a driver without listeners. keepAlive gives the TCP
 // keepalive of new connections in seconds, 0 for none.
 func NewPortable(o Options, h Handler, keepAlive func() int) *Portable {
-	return &Portable{handler: h, keepAlive: keepAlive, stop: make(chan struct{}), gate: Gate{Log: o.Log}}
+	return &Portable{handler: h, keepAlive: keepAlive, stop: make(chan struct{}), gate: OutputGate{Log: o.Log}}
 }
 
 // Serve implements Driver.
@@ -55,7 +55,7 @@ func (d *Portable) Serve(l net.Listener, open Opener) error {
 		return net.ErrClosed
 	}
 	d.listeners = append(d.listeners, l)
-	d.done.Go(func() { d.accept(l, open) })
+	d.wg.Go(func() { d.accept(l, open) })
 	return nil
 }
 
@@ -69,11 +69,11 @@ func (d *Portable) accept(l net.Listener, open Opener) {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		d.shortage.Tell(err)
+		d.acceptErrors.Report(err)
 		select { // too many files, say: others may close theirs
 		case <-d.stop:
 			return
-		case <-time.After(acceptRest):
+		case <-time.After(acceptBackoff):
 		}
 	}
 }
@@ -95,11 +95,11 @@ func (d *Portable) start(conn net.Conn, open Opener) {
 			Enable: s > 0, Idle: idle, Interval: max(idle/keepAliveProbes, time.Second), Count: keepAliveProbes,
 		})
 	}
-	d.done.Go(c.run)
+	d.wg.Go(c.run)
 }
 
 // Refuse implements Driver.
-func (d *Portable) Refuse() {
+func (d *Portable) CloseListeners() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.listeners {
@@ -134,29 +134,29 @@ func (d *Portable) Close() {
 		}
 	}
 	d.mu.Unlock()
-	d.done.Wait()
+	d.wg.Wait()
 }
 
 // portableConn is a connection with its own goroutines.
 type portableConn struct {
 	Conn
-	driver *Portable
-	sock   net.Conn
-	open   Opener
-	wake   chan struct{} // something is in box
-	taken  chan struct{} // what was read has been taken
-	sides  sync.WaitGroup
-	chunk  []byte // what was read and is not taken, the reader's memory
-	free   []byte // an output buffer that is not in use
-	flying int    // bytes that the writer has, as of its last report
+	driver       *Portable
+	sock         net.Conn
+	open         Opener
+	wake         chan struct{} // something is in box
+	consumed     chan struct{} // what was read has been taken
+	ioGoroutines sync.WaitGroup
+	chunk        []byte // what was read and is not taken, the reader's memory
+	free         []byte // an output buffer that is not in use
+	inFlight     int    // bytes that the writer has, as of its last report
 
-	mu     sync.Mutex
-	box    box
-	vacant bool // the connection has ended, and no goroutine is its owner
+	mu         sync.Mutex
+	inbox      connInbox
+	loopExited bool // the connection has ended, and no goroutine is its owner
 }
 
 // box is what other goroutines have for the owner.
-type box struct {
+type connInbox struct {
 	posted []func()
 	chunk  []byte
 	eof    bool // no more input, or a failed socket
@@ -169,37 +169,37 @@ type box struct {
 func (c *portableConn) run() {
 	h := c.driver.handler
 	c.worker = h.NewWorker()
-	c.taken = make(chan struct{}, 1)
+	c.consumed = make(chan struct{}, 1)
 	c.session = c.open(&c.Conn, c.worker)
 	if c.session == nil {
 		c.closing = true
 	}
-	c.settle()
+	c.flushAndMaybeClose()
 	if !c.closed {
-		c.sides.Go(c.reader)
+		c.ioGoroutines.Go(c.readLoop)
 	}
 	for !c.closed {
 		h.EndIteration(c.worker)
 		select {
 		case <-c.wake:
-			c.turn()
+			c.iterate()
 		case <-c.driver.stop:
-			c.lastOutput()
-			c.shut()
+			c.finalFlush()
+			c.close()
 		}
 	}
 	h.EndIteration(c.worker)
-	c.linger()
-	c.sides.Wait()
+	c.drainPosted()
+	c.ioGoroutines.Wait()
 }
 
 // linger is the owner of a connection that has ended, until nothing is posted. Sagas that its client has begun go on that way, and
 // give their locks back.
-func (c *portableConn) linger() {
+func (c *portableConn) drainPosted() {
 	for {
 		c.mu.Lock()
-		posted := c.box.posted
-		c.box.posted, c.vacant = nil, len(posted) == 0
+		posted := c.inbox.posted
+		c.inbox.posted, c.loopExited = nil, len(posted) == 0
 		c.mu.Unlock()
 		if len(posted) == 0 {
 			return
@@ -212,13 +212,13 @@ func (c *portableConn) linger() {
 }
 
 // turn takes what is in the box and works on it.
-func (c *portableConn) turn() {
+func (c *portableConn) iterate() {
 	c.mu.Lock()
-	got := c.box
-	c.box = box{}
+	got := c.inbox
+	c.inbox = connInbox{}
 	c.mu.Unlock()
-	c.flying -= got.wrote
-	if got.buf != nil && cap(got.buf) <= portableRead {
+	c.inFlight -= got.wrote
+	if got.buf != nil && cap(got.buf) <= portableReadSize {
 		c.free = got.buf[:0]
 	}
 	if got.chunk != nil {
@@ -226,66 +226,66 @@ func (c *portableConn) turn() {
 	}
 	c.hangup = c.hangup || got.eof
 	if got.failed {
-		c.shut()
+		c.close()
 	}
 	for _, f := range got.posted {
 		f()
 	}
 	if !c.closed {
-		c.work()
+		c.process()
 	}
 }
 
 // work gives the session what it has not seen, until it has all or must stop.
-func (c *portableConn) work() {
-	c.settle()
-	for !c.closed && !c.stopped(c.flying) && (c.unseen || c.chunk != nil) {
-		if c.unseen {
-			c.data(nil)
+func (c *portableConn) process() {
+	c.flushAndMaybeClose()
+	for !c.closed && !c.inputBlocked(c.inFlight) && (c.unprocessed || c.chunk != nil) {
+		if c.unprocessed {
+			c.deliver(nil)
 		} else {
-			c.data(c.chunk)
-			c.release()
+			c.deliver(c.chunk)
+			c.releaseChunk()
 		}
-		c.settle()
+		c.flushAndMaybeClose()
 	}
 	switch {
 	case c.closed:
 	case c.closing:
-		c.release() // a socket closed over unread input takes back the last reply
+		c.releaseChunk() // a socket closed over unread input takes back the last reply
 	case !c.hangup:
-		c.lookAhead()
-	case c.paused && c.EndOnHangup:
-		c.shut()
-	case !c.stopped(c.flying):
+		c.bufferWhilePaused()
+	case c.paused && c.CloseOnHangup:
+		c.close()
+	case !c.inputBlocked(c.inFlight):
 		c.closing = true
-		c.settle()
+		c.flushAndMaybeClose()
 	}
 }
 
 // lookAhead takes input of a paused connection out of the reader's way.
-func (c *portableConn) lookAhead() {
-	if c.paused && c.EndOnHangup && c.chunk != nil && c.target == nil && len(c.in) < readAhead {
+func (c *portableConn) bufferWhilePaused() {
+	if c.paused && c.CloseOnHangup && c.chunk != nil && c.target == nil && len(c.in) < readAhead {
 		c.in = append(c.in, c.chunk...)
-		c.unseen = true
-		c.release()
+		c.unprocessed = true
+		c.releaseChunk()
 	}
 }
 
 // release lets the reader go on.
-func (c *portableConn) release() {
+func (c *portableConn) releaseChunk() {
 	if c.chunk != nil {
 		c.chunk = nil
-		c.taken <- struct{}{}
+		c.consumed <- struct{}{}
 	}
 }
 
 // reader reads as long as what it has read is taken. Its buffer grows for a
 // client that fills it, and shrinks when that is over.
-func (c *portableConn) reader() {
-	buf := make([]byte, portableRead)
+func (c *portableConn) readLoop() {
+	buf := make([]byte, portableReadSize)
 	for {
 		n, err := c.sock.Read(buf)
-		c.tell(func(b *box) {
+		c.notify(func(b *connInbox) {
 			if n > 0 {
 				b.chunk = buf[:n]
 			}
@@ -295,22 +295,22 @@ func (c *portableConn) reader() {
 		if err != nil {
 			return
 		}
-		if _, ok := <-c.taken; !ok {
+		if _, ok := <-c.consumed; !ok {
 			return
 		}
 		switch {
-		case n == len(buf) && n < ReadBuffer:
-			buf = make([]byte, min(4*n, ReadBuffer))
-		case n <= portableRead && len(buf) > portableRead:
-			buf = make([]byte, portableRead)
+		case n == len(buf) && n < ReadBufferSize:
+			buf = make([]byte, min(4*n, ReadBufferSize))
+		case n <= portableReadSize && len(buf) > portableReadSize:
+			buf = make([]byte, portableReadSize)
 		}
 	}
 }
 
 // tell puts something into the owner's box.
-func (c *portableConn) tell(f func(b *box)) {
+func (c *portableConn) notify(f func(b *connInbox)) {
 	c.mu.Lock()
-	f(&c.box)
+	f(&c.inbox)
 	c.mu.Unlock()
 	select {
 	case c.wake <- struct{}{}:
@@ -321,30 +321,30 @@ func (c *portableConn) tell(f func(b *box)) {
 func (c *portableConn) post(f func()) {
 	c.postLoop(func() {
 		if !c.closed {
-			c.Await()
+			c.AwaitCommit()
 			f()
 		}
 	})
 }
 
 func (c *portableConn) postLoop(f func()) {
-	vacant := false
-	c.tell(func(b *box) { b.posted, vacant, c.vacant = append(b.posted, f), c.vacant, false })
-	if vacant {
-		go c.linger()
+	exited := false
+	c.notify(func(b *connInbox) { b.posted, exited, c.loopExited = append(b.posted, f), c.loopExited, false })
+	if exited {
+		go c.drainPosted()
 	}
 }
 
 func (c *portableConn) borrowBuffer() {}
 
 // resume implements connDriver: the turn goes on with what is unread.
-func (c *portableConn) resume() { c.tell(func(*box) {}) }
+func (c *portableConn) resume() { c.notify(func(*connInbox) {}) }
 
 // settle sends what was written and ends a connection that has sent its last.
-func (c *portableConn) settle() {
+func (c *portableConn) flushAndMaybeClose() {
 	c.flush()
-	if !c.closed && c.closing && c.flying == 0 && c.held == nil {
-		c.shut()
+	if !c.closed && c.closing && c.inFlight == 0 && c.held == nil {
+		c.close()
 	}
 }
 
@@ -353,37 +353,37 @@ func (c *portableConn) flush() {
 	if c.closed {
 		return
 	}
-	if c.waits() {
-		c.withhold()
+	if c.dependsOnLog() {
+		c.gateOutput()
 	}
-	if c.flying == 0 && len(c.W.Buf) > 0 {
+	if c.inFlight == 0 && len(c.W.Buf) > 0 {
 		out := c.W.Buf
-		c.W.Buf, c.free, c.flying = c.free, nil, len(out)
-		c.sides.Go(func() { c.write(out) })
+		c.W.Buf, c.free, c.inFlight = c.free, nil, len(out)
+		c.ioGoroutines.Go(func() { c.write(out) })
 	}
-	c.left(c.flying)
+	c.updateUnsent(c.inFlight)
 }
 
 // withhold keeps back what must not leave yet, and sees to it that it is looked at again: a
 // turn flushes.
-func (c *portableConn) withhold() {
-	if committed := c.sift(); c.held != nil && !c.listed {
-		c.listed = true
+func (c *portableConn) gateOutput() {
+	if committed := c.applyGate(); c.held != nil && !c.registered {
+		c.registered = true
 		c.driver.held.Store(c, nil)
 		c.gate.Log.NotifyOnCommit(committed, func() {
 			c.driver.held.Delete(c)
-			c.postLoop(func() { c.listed = false })
+			c.postLoop(func() { c.registered = false })
 		})
 	}
 }
 
 // GiveUp implements Driver.
-func (d *Portable) GiveUp() {
+func (d *Portable) CloseHeldConns() {
 	d.held.Range(func(c, _ any) bool {
-		waits := c.(*portableConn)
-		waits.postLoop(func() {
-			if waits.held != nil {
-				waits.shut()
+		conn := c.(*portableConn)
+		conn.postLoop(func() {
+			if conn.held != nil {
+				conn.close()
 			}
 		})
 		return true
@@ -393,10 +393,10 @@ func (d *Portable) GiveUp() {
 // write sends one buffer.
 func (c *portableConn) write(out []byte) {
 	for rest := out; len(rest) > 0; {
-		step := rest[:min(len(rest), writeStep)]
+		step := rest[:min(len(rest), writeChunkSize)]
 		n, err := c.sock.Write(step)
 		rest = rest[n:]
-		c.tell(func(b *box) {
+		c.notify(func(b *connInbox) {
 			b.wrote += n
 			b.failed = b.failed || err != nil
 			if len(rest) == 0 {
@@ -410,25 +410,25 @@ func (c *portableConn) write(out []byte) {
 }
 
 // lastOutput does what was posted and lets the socket take what it still does.
-func (c *portableConn) lastOutput() {
+func (c *portableConn) finalFlush() {
 	_ = c.sock.SetWriteDeadline(time.Now().Add(closeGrace)) // if it cannot be set, the socket is gone
 	c.closing = true
-	for c.turn(); !c.closed; c.turn() {
+	for c.iterate(); !c.closed; c.iterate() {
 		<-c.wake
 	}
 }
 
 // shut implements connDriver.
-func (c *portableConn) shut() {
+func (c *portableConn) close() {
 	if c.closed {
 		return
 	}
 	c.closed = true
 	c.sock.Close()
-	close(c.taken)
-	c.W.Buf, c.in, c.chunk, c.free, c.target, c.unseen = nil, nil, nil, nil, nil, false
-	c.drop()
-	c.left(0)
+	close(c.consumed)
+	c.W.Buf, c.in, c.chunk, c.free, c.target, c.unprocessed = nil, nil, nil, nil, nil, false
+	c.dropHeld()
+	c.updateUnsent(0)
 	if c.session != nil {
 		c.session.Closed()
 	}
@@ -438,7 +438,7 @@ func (c *portableConn) shut() {
 func (c *portableConn) detach() (net.Conn, error) {
 	sock := c.sock
 	c.sock = noSocket{}
-	c.shut()
+	c.close()
 	return sock, nil
 }
 

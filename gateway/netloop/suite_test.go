@@ -48,7 +48,7 @@ func TestSessionGoesOnOnceOutputIsSent(t *testing.T) {
 		const n, size = 5000, 5000
 		c.send("%s", strings.Repeat(fmt.Sprintf("b%d\n", size), n)+"q\n")
 		c.expectEnd(n*size + len("bye\n"))
-		if limit := SoftOutput + 2*size; h.mostOutput() > limit {
+		if limit := SoftOutputLimit + 2*size; h.mostOutput() > limit {
 			t.Errorf("%d bytes of output were gathered, more than %d", h.mostOutput(), limit)
 		}
 	})
@@ -69,7 +69,7 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 			t.Errorf("%d of %d replies were made for a client that does not read", done, n)
 		}
 		c.expectEnd(n*size + len("bye\n"))
-		if limit := SoftOutput + size; h.mostOutput() > limit {
+		if limit := SoftOutputLimit + size; h.mostOutput() > limit {
 			t.Errorf("%d bytes of output were gathered, more than %d", h.mostOutput(), limit)
 		}
 	})
@@ -97,7 +97,7 @@ func TestPausingCommandsDoNotReadAhead(t *testing.T) {
 			}
 		}
 		<-sent
-		if most > 3*ReadBuffer {
+		if most > 3*ReadBufferSize {
 			t.Errorf("%d bytes were read ahead", most)
 		}
 	})

@@ -16,7 +16,7 @@ import (
 
 const (
 	// handshakeWait is how long a handshake may take.
-	handshakeWait = 10 * time.Second
+	handshakeTimeout = 10 * time.Second
 	// MaxHandshakes is how many handshakes may be under way, unless TLSServer.Pending allows fewer.
 	MaxHandshakes = 4096
 	// HandshakeGrace is how long a handshake may take before it has to make room for a new connection.
@@ -24,16 +24,16 @@ const (
 )
 
 // carrier is what a tls.Conn reads and writes. An event loop replaces the connection in it by one that never blocks.
-type carrier struct{ net.Conn }
+type swappableConn struct{ net.Conn }
 
 // TLSClient is tls.Client for a connection that a driver will adopt after its handshake.
 func TLSClient(sock net.Conn, config *tls.Config) *tls.Conn {
-	return tls.Client(&carrier{sock}, config)
+	return tls.Client(&swappableConn{sock}, config)
 }
 
 // TLSAccepted is tls.Server for a connection that a driver will adopt after its handshake.
-func TLSAccepted(sock net.Conn, config *tls.Config) *tls.Conn {
-	return tls.Server(&carrier{sock}, config)
+func TLSServerConn(sock net.Conn, config *tls.Config) *tls.Conn {
+	return tls.Server(&swappableConn{sock}, config)
 }
 
 // TLSServer says how connections with TLS are accepted. Its functions are called on any goroutine.
@@ -43,7 +43,7 @@ type TLSServer struct {
 	// Open opens connections, and OpenVerified those whose client has shown a valid certificate.
 	Open, OpenVerified Opener
 	// Refused is told of a handshake that has failed.
-	Refused func(remote string, err error)
+	OnError func(remote string, err error)
 	// Pending holds connections during their handshakes. Listeners may share it. If it is nil, the listener gets its own.
 	Pending *connlimit.Pool
 }
@@ -54,7 +54,7 @@ func (s TLSServer) Serve(d Driver, l net.Listener) {
 	var handshakes sync.WaitGroup
 	defer handshakes.Wait()
 	defer cancel()
-	var shortage Shortage
+	var acceptErrors AcceptErrorLog
 	if s.Pending == nil {
 		s.Pending = connlimit.New(MaxHandshakes, HandshakeGrace)
 	}
@@ -63,13 +63,13 @@ func (s TLSServer) Serve(d Driver, l net.Listener) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil: // too many files, say: others may close theirs
-			shortage.Tell(err)
-			time.Sleep(acceptRest)
+			acceptErrors.Report(err)
+			time.Sleep(acceptBackoff)
 		default:
 			pending := s.Pending.Admit(sock)
 			handshakes.Go(func() {
 				if err := s.accept(ctx, d, pending); err != nil && ctx.Err() == nil {
-					s.Refused(sock.RemoteAddr().String(), err)
+					s.OnError(sock.RemoteAddr().String(), err)
 				}
 			})
 		}
@@ -78,9 +78,9 @@ func (s TLSServer) Serve(d Driver, l net.Listener) {
 
 func (s TLSServer) accept(ctx context.Context, d Driver, pending *connlimit.Conn) error {
 	sock := pending.Conn
-	ctx, cancel := context.WithTimeout(ctx, handshakeWait)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	c := TLSAccepted(sock, s.Config())
+	c := TLSServerConn(sock, s.Config())
 	if err := c.HandshakeContext(ctx); err != nil {
 		if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
 			_, _ = sock.Write([]byte("-ERR this port speaks TLS only: connect with TLS, such as redis-cli --tls\r\n"))
@@ -92,7 +92,7 @@ func (s TLSServer) accept(ctx context.Context, d Driver, pending *connlimit.Conn
 		return net.ErrClosed // it was evicted just as its handshake ended
 	}
 	if len(c.ConnectionState().VerifiedChains) > 0 {
-		return spread(d, c, s.OpenVerified)
+		return adoptRoundRobin(d, c, s.OpenVerified)
 	}
-	return spread(d, c, s.Open)
+	return adoptRoundRobin(d, c, s.Open)
 }

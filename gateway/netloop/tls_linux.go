@@ -19,20 +19,20 @@ const (
 )
 
 // secured is the TLS of a loop's connection. It is also the net.Conn below the tls.Conn, and never blocks.
-type secured struct {
-	net.Conn // closed; it has the addresses
-	tls      *tls.Conn
-	sock     int
-	drained  bool   // the socket has no more input, as far as this read knows
-	unsent   []byte // encrypted output that the socket has not taken
-	owed     int    // bytes of output that unsent stands for
+type tlsState struct {
+	net.Conn     // closed; it has the addresses
+	tls          *tls.Conn
+	sock         int
+	drained      bool   // the socket has no more input, as far as this read knows
+	unsent       []byte // encrypted output that the socket has not taken
+	plaintextLen int    // bytes of output that unsent stands for
 }
 
 // bare returns the socket of a connection, and its TLS if it has that.
-func bare(sock net.Conn) (net.Conn, *secured) {
+func unwrapTLS(sock net.Conn) (net.Conn, *tlsState) {
 	if t, ok := sock.(*tls.Conn); ok {
-		if c, ok := t.NetConn().(*carrier); ok {
-			s := &secured{Conn: c.Conn, tls: t}
+		if c, ok := t.NetConn().(*swappableConn); ok {
+			s := &tlsState{Conn: c.Conn, tls: t}
 			c.Conn = s
 			return s.Conn, s
 		}
@@ -41,17 +41,17 @@ func bare(sock net.Conn) (net.Conn, *secured) {
 }
 
 // over makes the TLS go on over a connection that blocks.
-func (s *secured) over(sock net.Conn) (net.Conn, error) {
+func (s *tlsState) rebind(sock net.Conn) (net.Conn, error) {
 	if len(s.unsent) > 0 {
 		sock.Close()
 		return nil, errors.New("detach connection: a part of a TLS record is not sent")
 	}
-	s.tls.NetConn().(*carrier).Conn = sock
+	s.tls.NetConn().(*swappableConn).Conn = sock
 	return s.tls, nil
 }
 
 // Read implements net.Conn. crypto/tls keeps what it has of a record when it gets a temporary error, as EAGAIN is.
-func (s *secured) Read(b []byte) (int, error) {
+func (s *tlsState) Read(b []byte) (int, error) {
 	if s.drained {
 		return 0, unix.EAGAIN
 	}
@@ -69,9 +69,9 @@ func (s *secured) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn. crypto/tls cannot go on after a short write, so it keeps what the socket does not take.
-func (s *secured) Write(b []byte) (n int, err error) {
+func (s *tlsState) Write(b []byte) (n int, err error) {
 	if len(s.unsent) == 0 {
-		n, err = writeNow(s.sock, b)
+		n, err = tryWrite(s.sock, b)
 	}
 	if s.unsent = append(s.unsent, b[n:]...); len(s.unsent) > maxEncrypted {
 		return 0, unix.ENOBUFS
@@ -80,7 +80,7 @@ func (s *secured) Write(b []byte) (n int, err error) {
 }
 
 // SetWriteDeadline implements net.Conn.
-func (*secured) SetWriteDeadline(time.Time) error { return nil }
+func (*tlsState) SetWriteDeadline(time.Time) error { return nil }
 
 // read is the system call, through the connection's TLS if it has that. A short read has taken all that there is.
 func (c *epollConn) read(b []byte) (n int, errno unix.Errno) {
@@ -112,9 +112,9 @@ func (c *epollConn) write(b []byte) (n int, errno unix.Errno) {
 	if s == nil {
 		return rawWrite(c.sock, b)
 	}
-	if s.owed == 0 {
-		s.owed = min(len(b), recordBytes)
-		if _, err := s.tls.Write(b[:s.owed]); err != nil {
+	if s.plaintextLen == 0 {
+		s.plaintextLen = min(len(b), recordBytes)
+		if _, err := s.tls.Write(b[:s.plaintextLen]); err != nil {
 			return 0, unix.EPIPE
 		}
 	}
@@ -124,6 +124,6 @@ func (c *epollConn) write(b []byte) (n int, errno unix.Errno) {
 		}
 		s.unsent = s.unsent[n:]
 	}
-	n, s.owed, s.unsent = s.owed, 0, nil
+	n, s.plaintextLen, s.unsent = s.plaintextLen, 0, nil
 	return n, 0
 }

@@ -30,7 +30,7 @@ func tlsServer(t *testing.T, open Opener) TLSServer {
 		t.Fatal(err)
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{cert}}
-	return TLSServer{Config: func() *tls.Config { return config }, Open: open, Refused: func(string, error) {}}
+	return TLSServer{Config: func() *tls.Config { return config }, Open: open, OnError: func(string, error) {}}
 }
 
 func shakeHands(t *testing.T, sock net.Conn) net.Conn {

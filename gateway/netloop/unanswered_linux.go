@@ -9,36 +9,36 @@ import (
 
 // Unanswered tells whether the system has had to send again what was written to a wire, and still has no acknowledgement. Then the other machine is gone, or
 // the way there is: one that is only busy, or whose process stands still, acknowledges. It takes 200 ms at least to find that out.
-func Unanswered(w Wire) (is bool) {
+func Retransmitting(w SocketWriter) (retransmitting bool) {
 	withSocket(w, func(fd uintptr) {
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		is = err == nil && info.Retransmits > 0
+		retransmitting = err == nil && info.Retransmits > 0
 	})
-	return is
+	return retransmitting
 }
 
 // WireLost is Lost for a wire.
-func WireLost(w Wire) (is bool) {
-	withSocket(w, func(fd uintptr) { is = lost(int(fd)) })
-	return is
+func WriterUnreachable(w SocketWriter) (result bool) {
+	withSocket(w, func(fd uintptr) { result = unreachable(int(fd)) })
+	return result
 }
 
 // withSocket calls look with the socket that leads to the other machine, if a wire has one.
-func withSocket(w Wire, look func(fd uintptr)) {
-	var below net.Conn
+func withSocket(w SocketWriter, f func(fd uintptr)) {
+	var underlying net.Conn
 	switch w := w.(type) {
-	case *socket:
-		w.using.RLock()
-		defer w.using.RUnlock()
-		if below = w.below; below == nil && w.fd != 0 {
-			look(uintptr(w.fd))
+	case *fdWriter:
+		w.mu.RLock()
+		defer w.mu.RUnlock()
+		if underlying = w.underlying; underlying == nil && w.fd != 0 {
+			f(uintptr(w.fd))
 		}
-	case plain:
-		below = beneath(w.Conn)
+	case connWriter:
+		underlying = underlyingConn(w.Conn)
 	}
-	if c, ok := below.(syscall.Conn); ok {
+	if c, ok := underlying.(syscall.Conn); ok {
 		if raw, err := c.SyscallConn(); err == nil {
-			_ = raw.Control(look) // it fails if the connection is closed
+			_ = raw.Control(f) // it fails if the connection is closed
 		}
 	}
 }
@@ -52,22 +52,22 @@ func Abort(c *Conn) {
 }
 
 // lostAfter is how many packets in a row get no answer before the way to a machine counts as lost. That takes three seconds at least.
-const lostAfter = 4
+const maxUnackedPackets = 4
 
 // Probe makes the system ask each second whether the machine of an idle connection is there, and end the connection if the way is lost.
-func Probe(c *Conn) {
+func EnableProbes(c *Conn) {
 	// A socket that does not take these still works.
 	_ = unix.SetsockoptInt(c.FD(), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, 1)
 	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, 1)
-	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, lostAfter)
+	_ = unix.SetsockoptInt(c.FD(), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, maxUnackedPackets)
 }
 
 // Lost tells whether the way is lost for a connection that has something to send, which the system would try for a quarter of an hour. A machine
 // whose process does not read is not lost: it answers that it has no room.
-func Lost(c *Conn) bool { return lost(c.FD()) }
+func Unreachable(c *Conn) bool { return unreachable(c.FD()) }
 
-func lost(fd int) bool {
+func unreachable(fd int) bool {
 	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-	return err == nil && max(info.Retransmits, info.Probes) >= lostAfter
+	return err == nil && max(info.Retransmits, info.Probes) >= maxUnackedPackets
 }

@@ -3,16 +3,16 @@
 package netloop
 
 // Unanswered is false where the system is not asked whether it has had to send again what was written to a wire.
-func Unanswered(Wire) bool { return false }
+func Retransmitting(SocketWriter) bool { return false }
 
 // Abort is Close where the system is not told to drop what it has not got across yet.
 func Abort(c *Conn) { c.Close() }
 
 // Probe does nothing where the system is not asked whether the way to a machine is lost.
-func Probe(*Conn) {}
+func EnableProbes(*Conn) {}
 
 // Lost is false there.
-func Lost(*Conn) bool { return false }
+func Unreachable(*Conn) bool { return false }
 
 // WireLost is Lost for a wire.
-func WireLost(Wire) bool { return false }
+func WriterUnreachable(SocketWriter) bool { return false }

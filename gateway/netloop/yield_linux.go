@@ -4,9 +4,9 @@ import "golang.org/x/sys/unix"
 
 const (
 	// few is how many ready sockets make it worth waiting for more.
-	few = 6
+	yieldThreshold = 6
 	// maxRest is the most waits between two yields if yielding finds no more clients.
-	maxRest = 64
+	maxYieldBackoff = 64
 )
 
 // yielder makes a loop that has woken for a few clients yield its processor once before it
@@ -17,39 +17,39 @@ const (
 // machine, the loop yields ever more seldom.
 type yielder struct {
 	mayYield bool // see Handler.Turn
-	rest     int  // waits until the next yield
-	next     int  // rest after a yield that finds nobody
+	skip     int  // waits until the next yield
+	backoff  int  // rest after a yield that finds nobody
 }
 
 // wanted tells whether to yield after a wait that has found n sockets ready.
-func (c *yielder) wanted(n int) bool {
-	if n >= few || !c.mayYield {
+func (y *yielder) shouldYield(n int) bool {
+	if n >= yieldThreshold || !y.mayYield {
 		return false
 	}
-	if c.rest > 0 {
-		c.rest--
+	if y.skip > 0 {
+		y.skip--
 		return false
 	}
 	return true
 }
 
 // found notes how many more sockets a yield has found ready.
-func (c *yielder) found(n int) {
+func (y *yielder) recordResult(n int) {
 	if n > 0 {
-		c.next = 1
+		y.backoff = 1
 		return
 	}
-	c.rest, c.next = c.next, min(2*c.next, maxRest)
+	y.skip, y.backoff = y.backoff, min(2*y.backoff, maxYieldBackoff)
 }
 
 // yield yields the processor, if that is worth it, and returns how many more sockets are ready
 // then. Their events stand behind the first n.
-func (c *yielder) yield(l *loop, n int) int {
-	if !c.wanted(n) {
+func (y *yielder) yield(l *loop, n int) int {
+	if !y.shouldYield(n) {
 		return 0
 	}
 	_, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) // never fails
 	more := l.poll(n, 0)
-	c.found(more)
+	y.recordResult(more)
 	return more
 }

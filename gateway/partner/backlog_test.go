@@ -7,9 +7,9 @@ import (
 
 // What a backlog has given out may wait for a link's socket, so its memory does not change when the backlog goes on.
 func TestBacklogKeepsWhatItGaveOut(t *testing.T) {
-	for name, get := range map[string]func(*backlog) []piece{
+	for name, get := range map[string]func(*backlog) []chunk{
 		"all":   (*backlog).all,
-		"since": func(b *backlog) []piece { list, _ := b.since(0); return list },
+		"since": func(b *backlog) []chunk { list, _ := b.since(0); return list },
 	} {
 		var b backlog
 		add := func(n byte) { b.add(bytes.Repeat([]byte{n}, backlogChunk), uint64(n)*backlogChunk, 2*backlogChunk) }

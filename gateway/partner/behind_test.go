@@ -12,37 +12,37 @@ import (
 // once it has caught up.
 func TestSlowCopy(t *testing.T) {
 	p := newPair(t, 1)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	p.settle()
 	p.partner.mu.Lock()
-	c := p.partner.ours[1]
+	c := p.partner.local[1]
 	p.partner.mu.Unlock()
 	c.mu.Lock()
-	for c.busy {
+	for c.applying {
 		c.idle.Wait()
 	}
-	c.busy = true // as if its goroutine did not get to run
+	c.applying = true // as if its goroutine did not get to run
 	c.mu.Unlock()
 	const size = 1 << 20
 	value := strings.Repeat("v", size)
-	for range maxBehind / size * 3 / 2 {
+	for range maxApplyQueue / size * 3 / 2 {
 		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
 		p.node.Log.Flush()
 	}
 	behind := func() int {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.bytes
+		return c.queuedBytes
 	}
-	p.until("the partner is behind", func() bool { return behind() > maxBehind })
+	p.until("the partner is behind", func() bool { return behind() > maxApplyQueue })
 	for before := 0; before != behind(); time.Sleep(100 * time.Millisecond) {
 		before = behind()
 	}
-	if behind() > maxBehind+4*size || p.node.Log.Committed() == p.node.Log.Last() {
+	if behind() > maxApplyQueue+4*size || p.node.Log.Committed() == p.node.Log.Last() {
 		t.Errorf("%d bytes wait at the partner, and the log is safe up to %d of %d", behind(), p.node.Log.Committed(), p.node.Log.Last())
 	}
-	c.work()
+	c.applyQueued()
 	p.settle()
 	p.take()
 }

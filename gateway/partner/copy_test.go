@@ -26,7 +26,7 @@ func TestLongAnswer(t *testing.T) {
 	defer there.Close()
 	p, l := newPair(t, 1), newLink(here)
 	defer l.fail(errClosed)
-	if err := read(p.owner.links(), here, l); err != nil {
+	if err := adoptLink(p.owner.driver(), here, l); err != nil {
 		t.Fatal(err)
 	}
 	c := newLocalReplica(directory.Replica{}, there, p.partner)
@@ -36,13 +36,13 @@ func TestLongAnswer(t *testing.T) {
 		}
 	}()
 	response := bytes.Repeat([]byte{'x'}, maxTail)
-	go c.tell(response)
+	go c.respond(response)
 	select {
-	case got := <-l.asked:
+	case got := <-l.responses:
 		if !bytes.Equal(got, response) {
 			t.Error("acknowledgements are inside the answer")
 		}
-	case <-l.over:
-		t.Error(l.why())
+	case <-l.done:
+		t.Error(l.cause())
 	}
 }

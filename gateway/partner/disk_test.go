@@ -22,9 +22,9 @@ import (
 // onDisk makes the partner keep its copy in a folder.
 func onDisk(dir string) func(*Options) {
 	return func(o *Options) {
-		o.Disk = Disk{
-			Dir: dir, Policy: func() persist.Policy { return persist.Never }, Least: func() int64 { return math.MaxInt64 },
-			Secured: func(uint64) bool { return true }, Outlast: func(context.Context) error { return nil },
+		o.Disk = DiskOptions{
+			Dir: dir, Policy: func() persist.Policy { return persist.Never }, MinRewriteSize: func() int64 { return math.MaxInt64 },
+			ShardsDurable: func(uint64) bool { return true }, AwaitRecoveryPoint: func(context.Context) error { return nil },
 		}
 	}
 }
@@ -36,19 +36,19 @@ func TestCopyOnDisk(t *testing.T) {
 		dir := t.TempDir()
 		p := newPair(t, seed, onDisk(dir))
 		p.work(3000)
-		p.owner.Follow(p.where.Load())
+		p.owner.ApplyTopology(p.where.Load())
 		p.until("the partner is in sync", p.synced)
-		k, c := keeper{p.partner}, p.partner.copyOf(1)
+		k, c := diskManager{p.partner}, p.partner.findLocal(1)
 		for round := range seed {
 			p.work(500)
-			c.with(func() {
+			c.whenApplied(func() {
 				if round == 1 {
-					k.check(c, errors.New("the disk is full"))
+					k.handleError(c, errors.New("the disk is full"))
 				}
-				k.renew(c)
+				k.startRewrite(c)
 			})
 			for more := true; more; p.work(100) {
-				c.with(func() { more = k.piece(c) })
+				c.whenApplied(func() { more = k.saveChunk(c) })
 			}
 			k.save(c, p.where.Load())
 		}
@@ -70,15 +70,15 @@ func TestCopyOnDisk(t *testing.T) {
 func TestOrigins(t *testing.T) {
 	dir := t.TempDir()
 	p := newPair(t, 1, onDisk(dir))
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	p.work(1000)
 	p.settle()
 	p.take()
-	o, found := Origins{Dir: dir, Logger: slog.Default()}, &replay.State{Shards: map[int]replay.Shard{}}
+	o, found := BaseLoader{Dir: dir, Logger: slog.Default()}, &replay.State{Shards: map[int]replay.Shard{}}
 	defer o.Close()
 	for n := range shards {
-		found.Shards[n] = replay.Shard{KS: o.Former(n, 1)}
+		found.Shards[n] = replay.Shard{KS: o.Base(n, 1)}
 	}
 	p.compare(found, nil)
 }
@@ -87,27 +87,27 @@ func TestOrigins(t *testing.T) {
 // are written anew meanwhile. That is due at once, as the copy has become small.
 func TestHandedStaysOnDisk(t *testing.T) {
 	dir, secured := t.TempDir(), new(atomic.Bool)
-	p := newPair(t, 1, onDisk(dir), func(o *Options) { o.Disk.Secured = func(uint64) bool { return secured.Load() } })
+	p := newPair(t, 1, onDisk(dir), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return secured.Load() } })
 	p.work(1000)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	p.node.DecideAll(true)
 	p.node.Shards[0].Call((*engine.Engine).Close)
 	p.settle()
-	handed, err := p.partner.Hand(1, []int{0})
+	handed, err := p.partner.AcceptSwitchover(1, []int{0})
 	if err != nil || handed[0].KS == nil {
 		t.Fatal("the shard is not handed over: ", err)
 	}
 	defer handed[0].KS.Close()
-	k, c := keeper{p.partner}, p.partner.copyOf(1)
-	c.with(func() { k.renew(c) })
+	k, c := diskManager{p.partner}, p.partner.findLocal(1)
+	c.whenApplied(func() { k.startRewrite(c) })
 	k.save(c, p.where.Load())
 
 	crashed := t.TempDir()
-	c.with(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
-	o := Origins{Dir: crashed, Logger: slog.Default()}
+	c.whenApplied(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
+	o := BaseLoader{Dir: crashed, Logger: slog.Default()}
 	defer o.Close()
-	ks := o.Former(0, 1)
+	ks := o.Base(0, 1)
 	if err != nil || ks == nil {
 		t.Fatal("the next process does not find the shard: ", err)
 	}
@@ -128,19 +128,19 @@ func TestHandedWithoutLastRecord(t *testing.T) {
 	dir := t.TempDir()
 	p := newPair(t, 1, onDisk(dir))
 	p.work(1000)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	p.node.DecideAll(true)
 	p.settle()
-	handed, err := p.partner.Hand(1, []int{0})
+	handed, err := p.partner.AcceptSwitchover(1, []int{0})
 	if err != nil || handed[0].KS == nil {
 		t.Fatal("the shard is not handed over: ", err)
 	}
 	defer handed[0].KS.Close()
 	p.partner.Stop()
-	o := Origins{Dir: dir, Logger: slog.Default()}
+	o := BaseLoader{Dir: dir, Logger: slog.Default()}
 	defer o.Close()
-	ks := o.Former(0, 1)
+	ks := o.Base(0, 1)
 	if ks == nil {
 		t.Fatal("the next process does not find the shard")
 	}
@@ -155,29 +155,29 @@ func TestHandedWithoutLastRecord(t *testing.T) {
 func TestHandedIsDurable(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
 	p.work(100)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	p.node.DecideAll(true)
 	d := *p.where.Load()
 	d.Epoch++
 	p.where.Advance(&d)
-	k, c, fs := keeper{p.partner}, p.partner.copyOf(1), disk.NewMemory()
-	c.with(func() {
+	k, c, fs := diskManager{p.partner}, p.partner.findLocal(1), disk.NewMemory()
+	c.whenApplied(func() {
 		_ = c.disk.files.Close()
 		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
 		c.standby.MarkUnsaved()
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 5*lookAgain)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*pollInterval)
 	defer cancel()
-	if err := p.owner.Give(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
+	if err := p.owner.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
 		t.Fatal("while the files lack the shard: ", err)
 	}
 	k.save(c, p.where.Load())
-	if k.unsaved(c) != 0 || fs.Syncs() == 0 {
+	if k.unsavedShards(c) != 0 || fs.Syncs() == 0 {
 		t.Error("the owner goes on before the files are durable")
 	}
 	before := fs.Syncs()
-	handed, err := p.partner.Hand(1, []int{0})
+	handed, err := p.partner.AcceptSwitchover(1, []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,20 +190,20 @@ func TestHandedIsDurable(t *testing.T) {
 func TestRewriteHoldsNothingUp(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()))
 	p.work(100)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	d := *p.where.Load()
 	d.Self, d.Members = 2, []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 	d.Members[0].InSync[0] = directory.Replica{Member: 2, IncarnationID: 2}
-	k, c := keeper{p.partner}, p.partner.copyOf(1)
+	k, c := diskManager{p.partner}, p.partner.findLocal(1)
 	for _, lacks := range []uint64{shards, 0} {
-		c.with(func() {
-			if c.disk.whole = 0; lacks > 0 {
+		c.whenApplied(func() {
+			if c.disk.completeLayout = 0; lacks > 0 {
 				c.standby.MarkUnsaved()
 			}
 			k.rewrite(c, &d)
 		})
-		if got := k.unsaved(c); got != lacks {
+		if got := k.unsavedShards(c); got != lacks {
 			t.Errorf("the files lack %d shards, not %d", got, lacks)
 		}
 		k.save(c, &d)
@@ -213,18 +213,18 @@ func TestRewriteHoldsNothingUp(t *testing.T) {
 // TestHandedIsNotReplaced: the owner hears that it may replace the copy only once what it has handed over is among the partner's own data on the disk.
 func TestHandedIsNotReplaced(t *testing.T) {
 	var secured atomic.Bool
-	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Secured = func(uint64) bool { return secured.Load() } })
-	p.owner.Follow(p.where.Load())
+	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return secured.Load() } })
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
-	handed, err := p.partner.Hand(1, []int{0})
+	handed, err := p.partner.AcceptSwitchover(1, []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer handed[0].KS.Close()
-	p.partner.tidy(p.where.Load())
-	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	p.partner.releaseUnneeded(p.where.Load())
+	l := p.owner.remote[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	for _, want := range []uint64{0, p.where.Load().Epoch} {
-		if got, err := l.requestUint64(t.Context(), frameFollowed); got != want || err != nil {
+		if got, err := l.requestUint64(t.Context(), frameGetEpoch); got != want || err != nil {
 			t.Errorf("secured %v: epoch %d, %v", secured.Load(), got, err)
 		}
 		secured.Store(true)
@@ -238,8 +238,8 @@ func TestNewestOrigin(t *testing.T) {
 	}
 	for _, newest := range []*replay.State{{Shards: at(2)}, {HandedOff: at(2)}} {
 		want := cmp.Or(newest.Shards[0].KS, newest.HandedOff[0].KS)
-		o := Origins{read: true, replicas: []*replay.State{{Shards: at(1)}, newest, {Shards: at(3)}}}
-		got := o.Former(0, 2)
+		o := BaseLoader{loaded: true, replicas: []*replay.State{{Shards: at(1)}, newest, {Shards: at(3)}}}
+		got := o.Base(0, 2)
 		if got != want {
 			t.Error("the shard comes back without what its last owner has changed")
 		}
@@ -252,14 +252,14 @@ func TestNewestOrigin(t *testing.T) {
 func TestFailedSyncStopsExchange(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
 	p.work(100)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	p.node.DecideAll(true)
 	d := *p.where.Load()
 	d.Epoch++
 	p.where.Advance(&d)
-	k, c, fs := keeper{p.partner}, p.partner.copyOf(1), disk.NewMemory()
-	c.with(func() {
+	k, c, fs := diskManager{p.partner}, p.partner.findLocal(1), disk.NewMemory()
+	c.whenApplied(func() {
 		_ = c.disk.files.Close()
 		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
 		c.standby.MarkUnsaved()
@@ -271,19 +271,19 @@ func TestFailedSyncStopsExchange(t *testing.T) {
 		}
 		return nil
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 5*lookAgain)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*pollInterval)
 	defer cancel()
-	if err := p.owner.Give(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
+	if err := p.owner.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
 		t.Fatal("though the sync has failed: ", err)
 	}
-	if k.unsaved(c) == 0 {
+	if k.unsavedShards(c) == 0 {
 		t.Fatal("a copy without files counts as saved")
 	}
-	c.with(func() { c.disk.failed = c.disk.failed.Add(-diskAgain) })
-	lent := d
-	lent.Self, lent.Assignments = 2, []directory.Assignment{{Primary: 1, PreferredPrimary: 2}}
-	lent.Members = []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
-	if k.saveLent(&lent); k.unsaved(c) != 0 {
+	c.whenApplied(func() { c.disk.failedAt = c.disk.failedAt.Add(-diskRetryDelay) })
+	temporary := d
+	temporary.Self, temporary.Assignments = 2, []directory.Assignment{{Primary: 1, PreferredPrimary: 2}}
+	temporary.Members = []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
+	if k.saveForSwitchback(&temporary); k.unsavedShards(c) != 0 {
 		t.Error("a node whose disk works again does not get back what it has lent")
 	}
 }

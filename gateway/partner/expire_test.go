@@ -19,14 +19,14 @@ func TestExpire(t *testing.T) {
 		}
 		sock, _ := net.Pipe()
 		c := newLocalReplica(directory.Replica{Member: 1, IncarnationID: 1}, sock, p.partner)
-		p.partner.take(c)
-		p.partner.tidy(&d)
-		c.end.Store(new(time.Now().Add(time.Hour)))
-		if p.partner.Expire(); p.partner.copyOf(1) == nil {
+		p.partner.register(c)
+		p.partner.releaseUnneeded(&d)
+		c.disconnectedAt.Store(new(time.Now().Add(time.Hour)))
+		if p.partner.Expire(); p.partner.findLocal(1) == nil {
 			t.Fatal("the copy is freed too early")
 		}
-		c.end.Store(new(time.Now().Add(-keptFor)))
-		if p.partner.Expire(); (p.partner.copyOf(1) != nil) != counted {
+		c.disconnectedAt.Store(new(time.Now().Add(-disconnectedRetention)))
+		if p.partner.Expire(); (p.partner.findLocal(1) != nil) != counted {
 			t.Errorf("the catalog counts the copy: %t, it is kept: %t", counted, !counted)
 		}
 	}

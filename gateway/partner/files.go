@@ -27,17 +27,17 @@ import (
 const promotedMarker = "taken-%d"
 
 // files are those of one copy.
-type files struct {
+type replicaFiles struct {
 	*persist.Spool
 	fs *disk.OS
 }
 
-func replicaDir(dir string, of directory.IncarnationID) string {
-	return filepath.Join(dir, strconv.Itoa(int(of)))
+func replicaDir(dir string, primary directory.IncarnationID) string {
+	return filepath.Join(dir, strconv.Itoa(int(primary)))
 }
 
 // Stored returns the processes of whose logs a Disk.Dir has copies.
-func Stored(dir string) (all []directory.IncarnationID) {
+func StoredReplicas(dir string) (all []directory.IncarnationID) {
 	entries, _ := os.ReadDir(dir) // what cannot be read is no copy
 	for _, e := range entries {
 		if n, err := strconv.ParseUint(e.Name(), 10, 16); err == nil {
@@ -48,19 +48,19 @@ func Stored(dir string) (all []directory.IncarnationID) {
 }
 
 // loadFiles reads the copy in a folder, which it makes if there is none. until is that of standby.NewLoader.
-func loadFiles(path string, until uint64) (*files, *standby.Loader, error) {
+func loadFiles(path string, until uint64) (*replicaFiles, *standby.Loader, error) {
 	fs, err := disk.OpenOS(path)
 	if err != nil {
 		return nil, nil, err
 	}
 	l := standby.NewLoader(shard.Makers(), until)
 	spool, err := persist.OpenSpool(fs, func(piece []byte) error {
-		for b := range frames(piece) {
-			if len(b) > 0 && b[0] == frameAnew {
+		for b := range splitFrames(piece) {
+			if len(b) > 0 && b[0] == frameReset {
 				l.Reset()
-			} else if len(b) == handedBytes && b[0] == frameHanded {
+			} else if len(b) == switchedOverBytes && b[0] == frameSwitchedOver {
 				l.MarkHandedOff(int(binary.LittleEndian.Uint32(b[1:])))
-			} else if len(b) > 0 && b[0] < frameAsk {
+			} else if len(b) > 0 && b[0] < frameGetInventory {
 				if err := l.Apply(b); err != nil {
 					return err
 				}
@@ -75,11 +75,11 @@ func loadFiles(path string, until uint64) (*files, *standby.Loader, error) {
 		l.Finish(nil, false).Close()
 		return nil, nil, errors.Join(fmt.Errorf("the copy in %s: %w", path, err), fs.Close())
 	}
-	return &files{spool, fs}, l, nil
+	return &replicaFiles{spool, fs}, l, nil
 }
 
 // newFiles replaces what a folder has by files without frames.
-func newFiles(path string) (*files, error) {
+func newFiles(path string) (*replicaFiles, error) {
 	if err := os.RemoveAll(path); err != nil {
 		return nil, err
 	}
@@ -91,12 +91,12 @@ func newFiles(path string) (*files, error) {
 }
 
 // add writes one frame.
-func (f *files) add(frame []byte) error {
+func (f *replicaFiles) appendFrame(frame []byte) error {
 	return f.Append(binary.LittleEndian.AppendUint32(nil, uint32(len(frame))), frame)
 }
 
 // close makes the files durable and closes them; f may be nil.
-func (f *files) close() error {
+func (f *replicaFiles) close() error {
 	if f == nil {
 		return nil
 	}
@@ -104,13 +104,13 @@ func (f *files) close() error {
 }
 
 // closeTaken is close for a copy that this node takes over at a position.
-func (f *files) closePromoted(position uint64) error {
+func (f *replicaFiles) closePromoted(position uint64) error {
 	if f == nil {
 		return nil
 	}
-	note, err := f.fs.Create(fmt.Sprintf(promotedMarker, position))
+	marker, err := f.fs.Create(fmt.Sprintf(promotedMarker, position))
 	if err == nil {
-		err = errors.Join(note.Close(), f.fs.SyncDir())
+		err = errors.Join(marker.Close(), f.fs.SyncDir())
 	}
 	return errors.Join(err, f.close())
 }
@@ -127,11 +127,11 @@ func promotedAt(path string) (position uint64, promoted bool) {
 
 // Handed returns shards from the copy of a process in a Disk.Dir, which that has handed over to an earlier process of this node. These are
 // their epochs since.
-func Handed(dir string, by directory.IncarnationID, epochs map[int]uint64) (map[int]replay.Shard, error) {
-	if !slices.Contains(Stored(dir), by) {
+func LoadSwitchedOver(dir string, primary directory.IncarnationID, epochs map[int]uint64) (map[int]replay.Shard, error) {
+	if !slices.Contains(StoredReplicas(dir), primary) {
 		return nil, nil
 	}
-	f, l, err := loadFiles(replicaDir(dir, by), 0)
+	f, l, err := loadFiles(replicaDir(dir, primary), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -153,25 +153,25 @@ func Handed(dir string, by directory.IncarnationID, epochs map[int]uint64) (map[
 }
 
 // Origins finds the data with which a node has taken shards over, if its process has ended before that was among its own.
-type Origins struct {
+type BaseLoader struct {
 	Dir      string // Disk.Dir
 	Logger   *slog.Logger
-	read     bool
+	loaded   bool
 	replicas []*replay.State
 }
 
 // Former is persist.Options.Former. The first call reads all copies.
-func (o *Origins) Former(n int, epoch uint64) *keyspace.Keyspace {
-	if !o.read {
-		o.read = true
-		for _, of := range Stored(o.Dir) {
-			if err := o.load(replicaDir(o.Dir, of)); err != nil {
-				o.Logger.Warn("a copy on the disk cannot be read", "error", err)
+func (b *BaseLoader) Base(n int, epoch uint64) *keyspace.Keyspace {
+	if !b.loaded {
+		b.loaded = true
+		for _, primary := range StoredReplicas(b.Dir) {
+			if err := b.load(replicaDir(b.Dir, primary)); err != nil {
+				b.Logger.Warn("a copy on the disk cannot be read", "error", err)
 			}
 		}
 	}
 	var newest map[int]replay.Shard
-	for _, c := range o.replicas {
+	for _, c := range b.replicas {
 		if s, ok := c.HandedOff[n]; ok && s.Epoch == epoch {
 			delete(c.HandedOff, n)
 			return s.KS
@@ -186,7 +186,7 @@ func (o *Origins) Former(n int, epoch uint64) *keyspace.Keyspace {
 }
 
 // load reads a copy. Only shards count that its owner has given away, unless this node has taken over from that.
-func (o *Origins) load(path string) error {
+func (b *BaseLoader) load(path string) error {
 	until, promoted := promotedAt(path)
 	f, l, err := loadFiles(path, until)
 	if err != nil {
@@ -194,7 +194,7 @@ func (o *Origins) load(path string) error {
 	}
 	all, err := l.Finish(nil, true).Finish()
 	if err == nil {
-		if o.replicas = append(o.replicas, all); !promoted {
+		if b.replicas = append(b.replicas, all); !promoted {
 			(&replay.State{Shards: all.Shards}).Close()
 			all.Shards = nil
 		}
@@ -203,9 +203,9 @@ func (o *Origins) load(path string) error {
 }
 
 // Close frees what Former has not returned.
-func (o *Origins) Close() {
-	for _, c := range o.replicas {
+func (b *BaseLoader) Close() {
+	for _, c := range b.replicas {
 		c.Close()
 	}
-	o.replicas = nil
+	b.replicas = nil
 }

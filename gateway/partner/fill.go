@@ -13,61 +13,61 @@ import (
 )
 
 // fill gives the partner copies of the shards that it lacks, until it has all of them.
-func (o *remoteReplica) fullSync(ctx context.Context, l *link) (has, error) {
+func (r *remoteReplica) fullSync(ctx context.Context, l *replicaLink) (shardInventory, error) {
 	for {
 		// The partner may have a shard as soon as it hears that this has opened, so it is asked after that.
-		layout, opened := o.p.o.Topology.Load().LayoutVersion(), o.opened()
-		o.p.o.Log.Flush()
-		b, err := l.request(ctx, frameAsk)
+		layout, opened := r.mgr.opts.Topology.Load().LayoutVersion(), r.shardsOpen()
+		r.mgr.opts.Log.Flush()
+		b, err := l.request(ctx, frameGetInventory)
 		if err != nil {
-			return has{}, err
+			return shardInventory{}, err
 		}
-		h, err := parseHas(b)
+		h, err := parseInventory(b)
 		if err != nil {
 			return h, err
 		}
-		missing, wait := o.missing(h)
-		if !opened || o.p.o.Topology.Load().LayoutVersion() != layout {
+		missing, wait := r.missingShards(h)
+		if !opened || r.mgr.opts.Topology.Load().LayoutVersion() != layout {
 			missing, wait = nil, true
 		}
 		if len(missing) == 0 && !wait {
 			return h, nil
 		}
-		if err := fits(ctx, o, l, missing, true); err != nil {
+		if err := checkHeadroom(ctx, r, l, missing, true); err != nil {
 			return h, err
 		}
-		if err := o.copyAll(ctx, l, missing); err != nil {
+		if err := r.sendShards(ctx, l, missing); err != nil {
 			return h, err
 		}
 		if len(missing) == 0 {
 			select {
 			case <-ctx.Done():
 				return h, context.Cause(ctx)
-			case <-l.over:
-				return h, l.why()
-			case <-time.After(lookAgain):
+			case <-l.done:
+				return h, l.cause()
+			case <-time.After(pollInterval):
 			}
 		}
 	}
 }
 
 // opened tells whether all shards are open that the directory gives this node.
-func (o *remoteReplica) opened() bool {
-	d := o.p.o.Topology.Load()
-	return !slices.ContainsFunc(o.p.o.Shards, func(s *shard.Handle) bool { return d.IsLocal(s.Index) && s.RemotePrimary() != 0 })
+func (r *remoteReplica) shardsOpen() bool {
+	d := r.mgr.opts.Topology.Load()
+	return !slices.ContainsFunc(r.mgr.opts.Shards, func(s *shard.Handle) bool { return d.IsLocal(s.Index) && s.RemotePrimary() != 0 })
 }
 
 // missing returns the shards of this node that the partner lacks. wait tells that others are about to come of which it
 // does not get all data by the log.
-func (o *remoteReplica) missing(h has) (list []*shard.Handle, wait bool) {
-	d := o.p.o.Topology.Load()
-	for i, s := range o.p.o.Shards {
+func (r *remoteReplica) missingShards(h shardInventory) (list []*shard.Handle, wait bool) {
+	d := r.mgr.opts.Topology.Load()
+	for i, s := range r.mgr.opts.Shards {
 		a := &d.Assignments[i]
 		s.Call(func(e *engine.Engine) {
 			switch {
-			case !o.guest && e.Closed() && e.Importing(0) && !h.arriving[i]: // the catalog relies on it when the move ends
+			case !r.switchbackOnly && e.Closed() && e.Importing(0) && !h.importing[i]: // the catalog relies on it when the move ends
 				wait = true
-			case a.PreferredPrimary != o.at.Member && (a.PreferredPrimary != 0 && a.UnderReplicated || o.guest): // whoever has lent it still has what it had
+			case a.PreferredPrimary != r.id.Member && (a.PreferredPrimary != 0 && a.UnderReplicated || r.switchbackOnly): // whoever has lent it still has what it had
 			case !e.Closed():
 				if h.epochs[i] != e.Epoch() {
 					list = append(list, s)
@@ -82,45 +82,45 @@ func (o *remoteReplica) missing(h has) (list []*shard.Handle, wait bool) {
 
 // fillState tells how far a partner is being filled.
 type syncProgress struct {
-	began      time.Time
-	shard      int           // that is being copied
-	keys, left int64         // of the shards before it, and of the rest
-	took       time.Duration // to copy those before it
+	began              time.Time
+	shard              int           // that is being copied
+	keysSent, keysLeft int64         // of the shards before it, and of the rest
+	took               time.Duration // to copy those before it
 }
 
 // copyAll gives the partner copies of these shards.
-func (o *remoteReplica) copyAll(ctx context.Context, l *link, shards []*shard.Handle) error {
-	defer o.filling.Store(nil)
+func (r *remoteReplica) sendShards(ctx context.Context, l *replicaLink, shards []*shard.Handle) error {
+	defer r.progress.Store(nil)
 	st := syncProgress{began: time.Now()}
 	for i, s := range shards {
-		if err := fits(ctx, o, l, shards[i:i+1], false); err != nil { // others may have taken the room
+		if err := checkHeadroom(ctx, r, l, shards[i:i+1], false); err != nil { // others may have taken the room
 			return err
 		}
-		st.shard, st.left = s.Index, 0
+		st.shard, st.keysLeft = s.Index, 0
 		for _, s := range shards[i:] {
-			st.left += s.Engine.Keys.Load()
+			st.keysLeft += s.Engine.Keys.Load()
 		}
-		if o.filling.Store(new(st)); i == 0 {
-			o.p.o.Logger.Info("a partner is given copies of shards", "partner", o.member.Name, "shards", len(shards), "keys", st.left)
+		if r.progress.Store(new(st)); i == 0 {
+			r.mgr.opts.Logger.Info("a partner is given copies of shards", "partner", r.member.Name, "shards", len(shards), "keys", st.keysLeft)
 		}
-		if err := standby.FullSync(ctx, s, l.log, l, o.p.o.Load); err != nil && !errors.Is(err, shard.ErrGone) {
+		if err := standby.FullSync(ctx, s, l.log, l, r.mgr.opts.CommandCount); err != nil && !errors.Is(err, shard.ErrGone) {
 			return err
 		}
-		o.p.fullSyncs.Add(1)
-		st.keys, st.took = st.keys+s.Engine.Keys.Load(), time.Since(st.began)
+		r.mgr.fullSyncs.Add(1)
+		st.keysSent, st.took = st.keysSent+s.Engine.Keys.Load(), time.Since(st.began)
 	}
 	return nil
 }
 
 // Fills tells how far partners are being filled. Within a shard that is an estimate, by the pace of those before.
-func (p *Partners) SyncProgress() (all []cluster.Move) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, one := range p.theirs { // the order has no effect
-		if st := one.filling.Load(); st != nil && st.took > 0 {
+func (mgr *Manager) SyncProgress() (all []cluster.Move) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	for _, replica := range mgr.remote { // the order has no effect
+		if st := replica.progress.Load(); st != nil && st.took > 0 {
 			age := time.Since(st.began)
-			more := min(int64(float64(st.keys)*float64(age-st.took)/float64(st.took)), st.left)
-			all = append(all, cluster.Move{Shard: st.shard, Age: age.Milliseconds(), Keys: st.keys + more, KeysLeft: st.left - more})
+			more := min(int64(float64(st.keysSent)*float64(age-st.took)/float64(st.took)), st.keysLeft)
+			all = append(all, cluster.Move{Shard: st.shard, Age: age.Milliseconds(), Keys: st.keysSent + more, KeysLeft: st.keysLeft - more})
 		}
 	}
 	return all

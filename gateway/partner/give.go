@@ -26,35 +26,35 @@ const (
 )
 
 var (
-	errNoReplica = errors.New("no other node has a copy of this node's shards")
-	errLacks     = errors.New("the partner does not have all shards yet")
+	errNoReplica  = errors.New("no other node has a copy of this node's shards")
+	errIncomplete = errors.New("the partner does not have all shards yet")
 )
 
 // gift asks a partner's goroutine to hand shards over.
 type switchoverRequest struct {
-	ctx    context.Context
-	shards []int
-	lent   bool
-	done   chan error
+	ctx       context.Context
+	shards    []int
+	temporary bool
+	done      chan error
 }
 
 // Give hands shards of this node over to a member that has copies of them; 0: to any. Their clients wait for that moment only. lent:
 // this node rests, and is to have them back.
-func (p *Partners) Give(ctx context.Context, member directory.MemberNumber, shards []int, lent bool) error {
-	d := p.o.Topology.Load()
-	p.mu.Lock()
+func (mgr *Manager) Switchover(ctx context.Context, member directory.MemberNumber, shards []int, temporary bool) error {
+	d := mgr.opts.Topology.Load()
+	mgr.mu.Lock()
 	var to *remoteReplica
-	for at, one := range p.theirs {
+	for at, replica := range mgr.remote {
 		m := d.Member(at.Member)
-		if one.is(inSync) && m != nil && m.State == directory.Up && (member == at.Member || member == 0 && (to == nil || at.Member < to.at.Member)) {
-			to = one
+		if replica.inState(stateInSync) && m != nil && m.State == directory.Up && (member == at.Member || member == 0 && (to == nil || at.Member < to.id.Member)) {
+			to = replica
 		}
 	}
-	p.mu.Unlock()
+	mgr.mu.Unlock()
 	if to == nil {
 		return errNoReplica
 	}
-	g := switchoverRequest{ctx, shards, lent, make(chan error, 1)}
+	g := switchoverRequest{ctx, shards, temporary, make(chan error, 1)}
 	select {
 	case to.switchovers <- g:
 		return <-g.done
@@ -64,101 +64,103 @@ func (p *Partners) Give(ctx context.Context, member directory.MemberNumber, shar
 }
 
 // Inherits tells whether this node may be about to take over: it has the only copy of a member's shards, and that seems to have failed.
-func (p *Partners) FailoverPending() bool {
-	d := p.o.Topology.Load()
-	return slices.ContainsFunc(keeper{p}.counted(d), func(c *localReplica) bool {
-		n := c.of.Member
-		return whole(d, c) && len(d.InSyncReplicas(n)) == 1 && (c.endedFor(0) || p.o.Suspected(n) || d.Member(n).State == directory.Down) &&
+func (mgr *Manager) FailoverPending() bool {
+	d := mgr.opts.Topology.Load()
+	return slices.ContainsFunc(diskManager{mgr}.countedReplicas(d), func(c *localReplica) bool {
+		n := c.primary.Member
+		return isInSync(d, c) && len(d.InSyncReplicas(n)) == 1 && (c.disconnectedFor(0) || mgr.opts.Suspected(n) || d.Member(n).State == directory.Down) &&
 			slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n })
 	})
 }
 
 // serveGuest serves a guest until it has what it has lent, and is not one any more.
-func (o *remoteReplica) serveGuest(ctx context.Context, l *link) error {
+func (r *remoteReplica) serveSwitchback(ctx context.Context, l *replicaLink) error {
 	for {
-		if err := o.giveBack(ctx, l); err != nil {
+		if err := r.switchBack(ctx, l); err != nil {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-l.over:
-			return l.why()
-		case <-o.news:
+		case <-l.done:
+			return l.cause()
+		case <-r.topologyChanged:
 		}
 	}
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: that any has.
-func lentBy(d *directory.Topology, preferred directory.MemberNumber) (lent []int) {
+func borrowedShards(d *directory.Topology, preferred directory.MemberNumber) (shards []int) {
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PreferredPrimary != 0 && (a.PreferredPrimary == preferred || preferred == 0) {
-			lent = append(lent, i)
+			shards = append(shards, i)
 		}
 	}
-	return lent
+	return shards
 }
 
 // giveBack gives the partner the shards that it has lent to this node, once it has copies of them.
-func (o *remoteReplica) giveBack(ctx context.Context, l *link) error {
+func (r *remoteReplica) switchBack(ctx context.Context, l *replicaLink) error {
 	for tried, began := 0, time.Now(); ; tried++ {
-		d := o.p.o.Topology.Load()
-		lent, m := lentBy(d, o.at.Member), d.Member(o.at.Member)
-		if len(lent) == 0 || m == nil || m.IncarnationID != o.at.IncarnationID || m.State != directory.Up {
+		d := r.mgr.opts.Topology.Load()
+		borrowed, m := borrowedShards(d, r.id.Member), d.Member(r.id.Member)
+		if len(borrowed) == 0 || m == nil || m.IncarnationID != r.id.IncarnationID || m.State != directory.Up {
 			return nil
 		}
-		if me := d.LocalMember(); me != nil && mutual(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < reverseLinkTimeout && sleep(ctx, lookAgain) {
+		if me := d.LocalMember(); me != nil && replicates(d, m.Number) && !m.HasInSyncReplica(me) && time.Since(began) < reverseLinkTimeout && sleep(ctx, pollInterval) {
 			continue
 		}
-		if _, err := o.fullSync(ctx, l); err != nil {
+		if _, err := r.fullSync(ctx, l); err != nil {
 			return err
 		}
-		if err := saved(ctx, o, l, func() bool { return len(lentBy(o.p.o.Topology.Load(), o.at.Member)) > 0 }); err != nil {
+		if err := awaitSaved(ctx, r, l, func() bool { return len(borrowedShards(r.mgr.opts.Topology.Load(), r.id.Member)) > 0 }); err != nil {
 			return err
 		}
-		if err := o.handOver(ctx, l, lent, false); l.why() != nil || ctx.Err() != nil {
-			return errors.Join(err, l.why())
+		if err := r.switchover(ctx, l, borrowed, false); l.cause() != nil || ctx.Err() != nil {
+			return errors.Join(err, l.cause())
 		} else if err != nil {
-			o.p.o.Logger.Debug("shards cannot be given back yet", "to", o.member.Name, "error", err)
-			time.Sleep(min(time.Duration(tried+1)*lookAgain, time.Second))
+			r.mgr.opts.Logger.Debug("shards cannot be given back yet", "to", r.member.Name, "error", err)
+			time.Sleep(min(time.Duration(tried+1)*pollInterval, time.Second))
 		}
 	}
 }
 
 // handOver makes the partner the owner of shards that it has copies of.
-func (o *remoteReplica) handOver(ctx context.Context, l *link, list []int, lent bool) error {
+func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []int, temporary bool) error {
 	began := time.Now()
-	shards, kept := make([]*shard.Handle, len(list)), make([]directory.StoredShard, len(list))
+	shards, epochs := make([]*shard.Handle, len(list)), make([]directory.StoredShard, len(list))
 	for i, n := range list {
-		shards[i], kept[i] = o.p.o.Shards[n], directory.StoredShard{Shard: n, Epoch: o.p.o.Topology.Load().Assignments[n].Epoch}
+		shards[i], epochs[i] = r.mgr.opts.Shards[n], directory.StoredShard{Shard: n, Epoch: r.mgr.opts.Topology.Load().Assignments[n].Epoch}
 	}
 	err := shard.Seal(ctx, sealTimeout, shards)
 	if err == nil {
-		err = o.agrees(ctx, l, kept)
+		err = r.awaitCatchUp(ctx, l, epochs)
 	}
 	if err == nil {
-		if err = o.p.o.Catalog.HandOver(o.p.ctx, o.at, kept, lent); err != nil {
+		if err = r.mgr.opts.Catalog.HandOver(r.mgr.ctx, r.id, epochs, temporary); err != nil {
 			l.fail(err) // the catalog does not count the partner any more
 		}
 	}
 	if err != nil {
-		if o.p.ctx.Err() == nil {
+		if r.mgr.ctx.Err() == nil {
 			shard.Unseal(shards)
 		}
 		return err
 	}
-	for o.p.ctx.Err() == nil && slices.ContainsFunc(kept, func(k directory.StoredShard) bool { return o.p.o.Topology.Load().Assignments[k.Shard].Epoch == k.Epoch }) {
+	for r.mgr.ctx.Err() == nil && slices.ContainsFunc(epochs, func(k directory.StoredShard) bool {
+		return r.mgr.opts.Topology.Load().Assignments[k.Shard].Epoch == k.Epoch
+	}) {
 		time.Sleep(time.Millisecond)
 	}
-	o.p.o.Logger.Info("a partner has taken shards over, without copying", "partner", o.member.Name, "shards", len(list), "took", time.Since(began))
+	r.mgr.opts.Logger.Info("a partner has taken shards over, without copying", "partner", r.member.Name, "shards", len(list), "took", time.Since(began))
 	return err
 }
 
 // followed returns once the partner has followed this node's directory, with its disk too. Until then its copy may be all that there is of shards which were
 // handed over to it, and must not be replaced or freed.
-func followed(ctx context.Context, o *remoteReplica, l *link) error {
-	for d := o.p.o.Topology.Load(); ; sleep(ctx, lookAgain) {
-		if epoch, err := l.requestUint64(ctx, frameFollowed); err != nil || epoch >= d.Epoch {
+func awaitTopology(ctx context.Context, r *remoteReplica, l *replicaLink) error {
+	for d := r.mgr.opts.Topology.Load(); ; sleep(ctx, pollInterval) {
+		if epoch, err := l.requestUint64(ctx, frameGetEpoch); err != nil || epoch >= d.Epoch {
 			return err
 		}
 	}
@@ -166,48 +168,48 @@ func followed(ctx context.Context, o *remoteReplica, l *link) error {
 
 // saved returns once the files of the partner's copy have all its shards, and are durable; or when wanted is false. Shards that it had
 // itself before began with what it had in its memory, so its next process would not find them, if this one ended before it has checkpoints.
-func saved(ctx context.Context, o *remoteReplica, l *link, wanted func() bool) error {
+func awaitSaved(ctx context.Context, r *remoteReplica, l *replicaLink, wanted func() bool) error {
 	for wanted() {
-		asking, cancel := context.WithTimeoutCause(ctx, flushTimeout, errSilent)
-		left, err := l.requestUint64(asking, frameUnsaved)
+		reqCtx, cancel := context.WithTimeoutCause(ctx, flushTimeout, errUnresponsive)
+		left, err := l.requestUint64(reqCtx, frameGetUnsaved)
 		if cancel(); err != nil || left == 0 {
 			return err
 		}
-		if !o.guest { // it saves nothing before the catalog knows that it has all
-			if err := o.cover(ctx, l); err != nil {
+		if !r.switchbackOnly { // it saves nothing before the catalog knows that it has all
+			if err := r.replicatePromoted(ctx, l); err != nil {
 				return err
 			}
 		}
-		sleep(ctx, lookAgain)
+		sleep(ctx, pollInterval)
 	}
 	return nil
 }
 
 // give hands the shards of a gift over.
-func (g switchoverRequest) give(ctx context.Context, o *remoteReplica, l *link) error {
-	err := saved(ctx, o, l, func() bool { return g.ctx.Err() == nil })
-	if err = cmp.Or(err, context.Cause(g.ctx)); err != nil {
+func (req switchoverRequest) run(ctx context.Context, r *remoteReplica, l *replicaLink) error {
+	err := awaitSaved(ctx, r, l, func() bool { return req.ctx.Err() == nil })
+	if err = cmp.Or(err, context.Cause(req.ctx)); err != nil {
 		return err
 	}
-	return o.handOver(g.ctx, l, g.shards, g.lent)
+	return r.switchover(req.ctx, l, req.shards, req.temporary)
 }
 
 // agrees returns nil once the partner has carried out all that these shards have changed, under these epochs, and all of the log so far
 // is safe: else others could lose the rest of a transaction whose part on these shards the new owner shows.
-func (o *remoteReplica) agrees(ctx context.Context, l *link, kept []directory.StoredShard) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errSilent)
+func (r *remoteReplica) awaitCatchUp(ctx context.Context, l *replicaLink, epochs []directory.StoredShard) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, catchUpTimeout, errUnresponsive)
 	defer cancel()
-	position := o.p.o.Log.Last()
-	o.p.o.Log.Flush()
-	b, err := l.request(ctx, frameAsk)
+	position := r.mgr.opts.Log.Last()
+	r.mgr.opts.Log.Flush()
+	b, err := l.request(ctx, frameGetInventory)
 	if err != nil {
 		return err
 	}
-	h, err := parseHas(b)
-	if err == nil && slices.ContainsFunc(kept, func(k directory.StoredShard) bool { return h.epochs[k.Shard] != k.Epoch }) {
-		err = errLacks
+	h, err := parseInventory(b)
+	if err == nil && slices.ContainsFunc(epochs, func(k directory.StoredShard) bool { return h.epochs[k.Shard] != k.Epoch }) {
+		err = errIncomplete
 	}
-	for err == nil && o.p.o.Log.Committed() < position {
+	for err == nil && r.mgr.opts.Log.Committed() < position {
 		if err = context.Cause(ctx); err == nil {
 			time.Sleep(time.Millisecond / 4)
 		}
@@ -220,16 +222,16 @@ const swapTimeout = 2 * time.Second
 
 // Exchange makes a member the owner of a shard of which it has a copy, and this node one of those that have copies of the member's
 // log. If that is not so it returns false: else the shard would have one copy only, until others are filled.
-func (p *Partners) Exchange(ctx context.Context, shard int, to directory.MemberNumber) bool {
-	d := p.o.Topology.Load()
-	if d.Assignments[shard].PreferredPrimary != 0 || !mutual(d, to) || !slices.ContainsFunc(d.InSyncReplicas(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
+func (mgr *Manager) SwapRoles(ctx context.Context, shard int, to directory.MemberNumber) bool {
+	d := mgr.opts.Topology.Load()
+	if d.Assignments[shard].PreferredPrimary != 0 || !replicates(d, to) || !slices.ContainsFunc(d.InSyncReplicas(d.Self), func(m *directory.Member) bool { return m.Number == to }) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, swapTimeout)
 	defer cancel()
-	err := p.Give(ctx, to, []int{shard}, false)
+	err := mgr.Switchover(ctx, to, []int{shard}, false)
 	if err != nil {
-		p.o.Logger.Debug("a shard is moved by copying, as its copy cannot be used", "shard", shard, "error", err)
+		mgr.opts.Logger.Debug("a shard is moved by copying, as its copy cannot be used", "shard", shard, "error", err)
 	}
 	return err == nil
 }

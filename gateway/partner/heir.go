@@ -21,74 +21,74 @@ const (
 	reconcileTimeout = time.Second
 )
 
-var errApart = errors.New("its copy of a node that this one takes over from cannot be made the same as this one's")
+var errReconcile = errors.New("its copy of a node that this one takes over from cannot be made the same as this one's")
 
 // heir takes over from other processes.
-type promoter struct{ *Partners }
+type promoter struct{ *Manager }
 
 // Take ends the copy of a process's log, and returns what it has come to. It is nil if there is none.
-func (p *Partners) Take(of directory.IncarnationID) (all *replay.State, err error) {
-	p.swap.Lock()
-	defer p.swap.Unlock()
-	d, h := p.o.Topology.Load(), promoter{p}
-	c := h.replicaOf(of)
+func (mgr *Manager) Promote(primary directory.IncarnationID) (all *replay.State, err error) {
+	mgr.swapMu.Lock()
+	defer mgr.swapMu.Unlock()
+	d, h := mgr.opts.Topology.Load(), promoter{mgr}
+	c := h.replicaOf(primary)
 	if c == nil || !c.Freeze() {
-		return h.load(d, of)
+		return h.promoteFromDisk(d, primary)
 	}
-	return takeover.Take(d, of, c, h.replicaOf, h.holders())
+	return takeover.Promote(d, primary, c, h.replicaOf, h.survivorLinks())
 }
 
 // load is Take for a copy that an earlier process of this node has left on the disk.
-func (h promoter) load(d *directory.Topology, of directory.IncarnationID) (*replay.State, error) {
-	epochs := takeover.Shards(d, of, 0)
-	at := slices.IndexFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == of })
-	if len(epochs) == 0 || at < 0 || !slices.Contains(Stored(h.o.Disk.Dir), of) {
+func (p promoter) promoteFromDisk(d *directory.Topology, primary directory.IncarnationID) (*replay.State, error) {
+	epochs := takeover.PromotedShards(d, primary, 0)
+	at := slices.IndexFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == primary })
+	if len(epochs) == 0 || at < 0 || !slices.Contains(StoredReplicas(p.opts.Disk.Dir), primary) {
 		return nil, nil
 	}
-	h.holders().EndHolders(d, of)
-	h.o.Logger.Warn("this node takes shards over from a copy on its disk, and serves nothing until it has read that", "shards", len(epochs))
-	f, l, err := loadFiles(replicaDir(h.o.Disk.Dir, of), d.PreviousIncarnations[at].TruncateAt)
+	p.survivorLinks().CloseSurvivors(d, primary)
+	p.opts.Logger.Warn("this node takes shards over from a copy on its disk, and serves nothing until it has read that", "shards", len(epochs))
+	f, l, err := loadFiles(replicaDir(p.opts.Disk.Dir, primary), d.PreviousIncarnations[at].TruncateAt)
 	if err != nil {
 		return nil, err
 	}
-	h.note(f.closePromoted(l.Position()))
+	p.logDiskError(f.closePromoted(l.Position()))
 	return l.Finish(nil, false).Finish()
 }
 
-func (h promoter) note(err error) {
+func (p promoter) logDiskError(err error) {
 	if err != nil {
-		h.o.Logger.Warn("a copy that is taken over is not on the disk until its shards have checkpoints", "error", err)
+		p.opts.Logger.Warn("a copy that is taken over is not on the disk until its shards have checkpoints", "error", err)
 	}
 }
 
 // copy is takeover.Copies.
-func (h promoter) replicaOf(of directory.IncarnationID) takeover.Replica {
-	if c := h.copyOf(of); c != nil {
-		return estate{c}
+func (p promoter) replicaOf(primary directory.IncarnationID) takeover.Replica {
+	if c := p.findLocal(primary); c != nil {
+		return frozenReplica{c}
 	}
 	return nil
 }
 
 // holders returns the links to all partners, of which some may be holders.
-func (h promoter) holders() takeover.Links {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (p promoter) survivorLinks() takeover.Links {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	all := takeover.Links{}
-	for at, one := range h.theirs {
-		if l := one.link.Load(); l != nil {
-			all[at.IncarnationID] = holder{h.Partners, l}
+	for at, replica := range p.remote {
+		if l := replica.link.Load(); l != nil {
+			all[at.IncarnationID] = survivorLink{p.Manager, l}
 		}
 	}
 	return all
 }
 
 // answer is a holder's part. c is its copy of the heir, whose goroutine calls it.
-func (h promoter) answer(c *localReplica, kind byte, question []byte) []byte {
-	var s takeover.Share
-	if json.Unmarshal(question, &s) != nil || s.Of == c.of.IncarnationID {
+func (p promoter) handleReconcile(c *localReplica, kind byte, request []byte) []byte {
+	var s takeover.Message
+	if json.Unmarshal(request, &s) != nil || s.Of == c.primary.IncarnationID {
 		return nil
 	}
-	response, ok := takeover.Answer(c.standby, h.replicaOf(s.Of), &s, kind == frameInherit)
+	response, ok := takeover.Respond(c.standby, p.replicaOf(s.Of), &s, kind == frameMerge)
 	if !ok {
 		return nil
 	}
@@ -97,64 +97,64 @@ func (h promoter) answer(c *localReplica, kind byte, question []byte) []byte {
 }
 
 // holder is a link as a takeover.Link.
-type holder struct {
-	p *Partners
-	l *link
+type survivorLink struct {
+	mgr  *Manager
+	link *replicaLink
 }
 
 // Ask implements takeover.Link.
-func (h holder) Request(s *takeover.Share, inherit bool) (response takeover.Share, ok bool) {
-	defer time.AfterFunc(reconcileTimeout, func() { h.l.fail(errSilent) }).Stop()
+func (h survivorLink) Request(s *takeover.Message, inherit bool) (response takeover.Message, ok bool) {
+	defer time.AfterFunc(reconcileTimeout, func() { h.link.fail(errUnresponsive) }).Stop()
 	kind := byte(frameTail)
 	if inherit {
-		kind = frameInherit
+		kind = frameMerge
 	}
 	b, _ := json.Marshal(s) // numbers and bytes never fail
-	b, err := h.l.request(h.p.ctx, append([]byte{kind}, b...)...)
+	b, err := h.link.request(h.mgr.ctx, append([]byte{kind}, b...)...)
 	ok = err == nil && json.Unmarshal(b, &response) == nil
 	return response, ok
 }
 
 // End implements takeover.Link.
-func (h holder) End() { h.l.fail(errApart) }
+func (s survivorLink) Close() { s.link.fail(errReconcile) }
 
 // estate is the copy of a dead process's log, as a takeover.Copy and a takeover.Log.
-type estate struct{ c *localReplica }
+type frozenReplica struct{ replica *localReplica }
 
 // Freeze implements takeover.Copy.
-func (e estate) Freeze() bool { return e.c.freeze() }
+func (f frozenReplica) Freeze() bool { return f.replica.freeze() }
 
 // With implements takeover.Copy.
-func (e estate) With(f func(takeover.Log)) { e.c.with(func() { f(e) }) }
+func (e frozenReplica) WithLog(f func(takeover.Log)) { e.replica.whenApplied(func() { f(e) }) }
 
 // End implements takeover.Copy.
-func (e estate) End() (*replay.State, error) {
-	c, h := e.c, promoter{e.c.p}
+func (f frozenReplica) Finish() (*replay.State, error) {
+	c, h := f.replica, promoter{f.replica.mgr}
 	h.mu.Lock()
-	delete(h.ours, c.of.IncarnationID)
+	delete(h.local, c.primary.IncarnationID)
 	h.mu.Unlock()
 	if !c.stop() {
 		return nil, errClosed
 	}
-	h.note(c.disk.files.closePromoted(c.position))
+	h.logDiskError(c.disk.files.closePromoted(c.position))
 	return c.standby.Finish()
 }
 
 // Standby implements takeover.Log.
-func (e estate) Standby() *standby.Standby { return e.c.standby }
+func (f frozenReplica) Standby() *standby.Standby { return f.replica.standby }
 
 // Position implements takeover.Log.
-func (e estate) Position() uint64 { return e.c.position }
+func (f frozenReplica) Position() uint64 { return f.replica.position }
 
 // After implements takeover.Log.
-func (e estate) After(position uint64) []byte { return e.c.tail.after(position) }
+func (f frozenReplica) After(position uint64) []byte { return f.replica.tail.bytesSince(position) }
 
 // Append implements takeover.Log.
-func (e estate) Append(records []byte) {
-	c := e.c
+func (f frozenReplica) Append(records []byte) {
+	c := f.replica
 	end := c.position + uint64(len(records))
 	frame := append(standby.AppendRecordsHeader(nil, end), records...)
-	keeper{c.p}.add(c, frame)
+	diskManager{c.mgr}.appendFrame(c, frame)
 	c.tail.add(records, end, maxTail)
 	c.position = end
 	_ = c.standby.Apply(frame) // the standby keeps the error for who takes it

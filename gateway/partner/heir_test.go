@@ -14,18 +14,18 @@ import (
 // trio is a node that dies, the heir that has its log, and a holder that has the logs of both.
 type trio struct {
 	*pair
-	heir, holder *Partners
-	link         *link // from the heir to the holder
+	heir, holder *Manager
+	link         *replicaLink // from the heir to the holder
 }
 
 // connect gives the log of a process to a node.
-func connect(t *testing.T, of directory.IncarnationID, log *changelog.Log, to *Partners) *link {
+func connect(t *testing.T, primary directory.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
 	here, there := net.Pipe()
 	l := newLink(here)
-	go l.writer()
+	go l.writeLoop()
 	t.Cleanup(func() { l.fail(errClosed) })
-	to.Accept(&directory.Member{Number: directory.MemberNumber(of), IncarnationID: of}, there)
-	if err := read(to.links(), here, l); err != nil {
+	to.Accept(&directory.Member{Number: directory.MemberNumber(primary), IncarnationID: primary}, there)
+	if err := adoptLink(to.driver(), here, l); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := l.start(t.Context(), log, &backlog{}, false); err != nil {
@@ -39,7 +39,7 @@ func newTrio(t *testing.T, behind int) *trio {
 	r := &trio{pair: newPair(t, 0)}
 	r.assign(1, 1, 0)
 	r.heir, r.holder = r.owner, r.partner
-	links := []*link{connect(t, 1, r.node.Log, r.heir), connect(t, 1, r.node.Log, r.holder)}
+	links := []*replicaLink{connect(t, 1, r.node.Log, r.heir), connect(t, 1, r.node.Log, r.holder)}
 	for _, l := range links {
 		for _, s := range r.node.Shards {
 			if err := standby.FullSync(t.Context(), s, l.log, l, nil); err != nil {
@@ -51,14 +51,14 @@ func newTrio(t *testing.T, behind int) *trio {
 	links[behind].log.Close()
 	r.work(1000)
 	for _, l := range links {
-		if _, err := l.request(t.Context(), frameAsk); err != nil {
+		if _, err := l.request(t.Context(), frameGetInventory); err != nil {
 			t.Fatal(err)
 		}
 	}
 	r.link = connect(t, 2, changelog.New(), r.holder)
-	one := &remoteReplica{}
-	one.link.Store(r.link)
-	r.heir.theirs[directory.Replica{Member: 3, IncarnationID: 3}] = one
+	replica := &remoteReplica{}
+	replica.link.Store(r.link)
+	r.heir.remote[directory.Replica{Member: 3, IncarnationID: 3}] = replica
 	return r
 }
 
@@ -83,18 +83,18 @@ func TestHolders(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := newTrio(t, c.behind)
 			if r.assign(2, 2, 1); c.shares {
-				all, err := r.heir.Take(1)
-				if errors.Is(r.link.why(), errSilent) {
+				all, err := r.heir.Promote(1)
+				if errors.Is(r.link.cause(), errUnresponsive) {
 					t.Skip("the machine is too busy")
 				}
-				if err != nil || r.link.why() != nil || len(all.Prepared) != len(r.node.Prepared()) {
-					t.Fatal(err, r.link.why())
+				if err != nil || r.link.cause() != nil || len(all.Prepared) != len(r.node.Prepared()) {
+					t.Fatal(err, r.link.cause())
 				}
 				all.Prepared = nil // they are aborted by then
 				defer r.compare(all, nil)
 			}
 			r.assign(3, 3, 2)
-			r.compare(r.holder.Take(2))
+			r.compare(r.holder.Promote(2))
 		})
 	}
 }
@@ -106,7 +106,7 @@ func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
 	l := connect(t, 1, log, r.partner)
 	log.RewriteCommit(id)
 	log.Flush()
-	if _, err := l.request(t.Context(), frameAsk); err != nil {
+	if _, err := l.request(t.Context(), frameGetInventory); err != nil {
 		t.Fatal(err)
 	}
 	connect(t, 2, changelog.New(), r.partner)
@@ -119,7 +119,7 @@ func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
 	r.partner.mu.Unlock()
 	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2}, {IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
 	r.where.Advance(&d)
-	all, err := r.partner.Take(2)
+	all, err := r.partner.Promote(2)
 	if id.InheritedFrom = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {
 		t.Fatalf("%+v, %v", all, err)
 	}

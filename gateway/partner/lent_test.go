@@ -12,9 +12,9 @@ func TestLentShardIsFilled(t *testing.T) {
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
 	d.Assignments[0].PreferredPrimary = 3
 	p.where.Advance(&d)
-	p.partner.tidy(&d)
+	p.partner.releaseUnneeded(&d)
 	p.work(1000)
-	p.owner.Follow(&d)
+	p.owner.ApplyTopology(&d)
 	p.until("the partner is in sync", p.synced)
 	p.settle()
 	if !t.Failed() {

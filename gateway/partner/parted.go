@@ -13,46 +13,46 @@ import (
 // What a shard had when this node has handed it over is the copy that the new owner's log goes on with, if that comes here.
 
 // parted is the data of a shard that this node has handed over.
-type parted struct {
+type retainedShard struct {
 	epoch uint64 // the last one here
 	ks    *keyspace.Keyspace
 	at    time.Time
 }
 
 // Keep takes the data of a shard that this node has handed over, whose last epoch here was this one.
-func (p *Partners) Keep(shard int, epoch uint64, ks *keyspace.Keyspace) {
-	d := p.o.Topology.Load()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if a := d.Assignments[shard]; p.parted == nil || !mutual(d, a.Primary) && a.PreferredPrimary != d.Self {
+func (mgr *Manager) Retain(shard int, epoch uint64, ks *keyspace.Keyspace) {
+	d := mgr.opts.Topology.Load()
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if a := d.Assignments[shard]; mgr.retained == nil || !replicates(d, a.Primary) && a.PreferredPrimary != d.Self {
 		go ks.Close() // it may be large
 		return
 	}
-	if was, ok := p.parted[shard]; ok {
-		go was.ks.Close()
+	if prev, ok := mgr.retained[shard]; ok {
+		go prev.ks.Close()
 	}
-	p.parted[shard] = parted{epoch, ks, time.Now()}
+	mgr.retained[shard] = retainedShard{epoch, ks, time.Now()}
 }
 
 // partFor is how long a copy waits for this node to hear that it has handed a shard over.
 const retainedShardTimeout = time.Second
 
 // former is that of replay.Replay. The new owner's log may come before this node hears of the exchange.
-func (p *Partners) former(shard int, epoch uint64) *keyspace.Keyspace {
-	for end := time.Now().Add(retainedShardTimeout); p.ctx.Err() == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
+func (mgr *Manager) baseKeyspace(shard int, epoch uint64) *keyspace.Keyspace {
+	for end := time.Now().Add(retainedShardTimeout); mgr.ctx.Err() == nil && time.Now().Before(end); time.Sleep(time.Millisecond) {
 		here := false
-		p.o.Shards[shard].Call(func(e *engine.Engine) { here = !e.Closed() && e.Epoch() == epoch })
-		p.mu.Lock()
-		was, ok := p.parted[shard]
-		if ok = ok && was.epoch == epoch; ok {
-			delete(p.parted, shard)
+		mgr.opts.Shards[shard].Call(func(e *engine.Engine) { here = !e.Closed() && e.Epoch() == epoch })
+		mgr.mu.Lock()
+		prev, ok := mgr.retained[shard]
+		if ok = ok && prev.epoch == epoch; ok {
+			delete(mgr.retained, shard)
 		}
-		p.mu.Unlock()
+		mgr.mu.Unlock()
 		if ok {
-			p.adopted.Add(1)
-			return was.ks
+			mgr.reused.Add(1)
+			return prev.ks
 		}
-		if ks, wait := p.passedOn(shard, epoch); ks != nil || !wait && !here {
+		if ks, wait := mgr.baseFromOtherReplica(shard, epoch); ks != nil || !wait && !here {
 			return ks
 		}
 	}
@@ -61,20 +61,20 @@ func (p *Partners) former(shard int, epoch uint64) *keyspace.Keyspace {
 
 // passedOn is former for a shard that one other node has handed over to another, where this one has copies of both. wait tells
 // that it may be there soon.
-func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
-	d := p.o.Topology.Load()
+func (mgr *Manager) baseFromOtherReplica(shard int, epoch uint64) (ks *keyspace.Keyspace, wait bool) {
+	d := mgr.opts.Topology.Load()
 	if d.ReplicationFactor <= 2 || d.LocalMember() == nil {
 		return nil, false
 	}
 	a := d.Assignments[shard]
-	from, c := d.ByIncarnation(a.PromotedFrom), p.copyOf(a.PromotedFrom)
+	from, c := d.ByIncarnation(a.PromotedFrom), mgr.findLocal(a.PromotedFrom)
 	if a.Epoch != epoch+1 || !a.FromSwitchover() || from == nil || !from.HasInSyncReplica(d.LocalMember()) || c == nil {
 		return nil, a.Epoch <= epoch
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.busy || c.over { // its goroutine may wait for the caller's
-		return nil, !c.over
+	if c.applying || c.closed { // its goroutine may wait for the caller's
+		return nil, !c.closed
 	}
 	s, err := c.standby.Detach(shard) // it is complete, as the log was safe before the exchange
 	if s.KS == nil || err != nil {
@@ -84,11 +84,11 @@ func (p *Partners) passedOn(shard int, epoch uint64) (ks *keyspace.Keyspace, wai
 		s.KS.Close()
 		return nil, false
 	}
-	p.adopted.Add(1)
+	mgr.reused.Add(1)
 	return s.KS, false
 }
 
 // mutual tells whether this node gets the log of a member that is to have a copy of its own.
-func mutual(d *directory.Topology, with directory.MemberNumber) bool {
-	return slices.Contains(placement.Replicas(d.Members, with, d.ReplicationFactor-1), d.Self)
+func replicates(d *directory.Topology, primary directory.MemberNumber) bool {
+	return slices.Contains(placement.Replicas(d.Members, primary, d.ReplicationFactor-1), d.Self)
 }

@@ -31,8 +31,8 @@ type pair struct {
 	t       *testing.T
 	node    *nodetest.Node
 	where   *directory.Store
-	owner   *Partners
-	partner *Partners
+	owner   *Manager
+	partner *Manager
 	breaks  chan int64  // after how many bytes of the owner's the next links break
 	mute    atomic.Bool // the partner hears nothing
 	links   atomic.Int64
@@ -63,11 +63,11 @@ func (p *pair) DropReplica(context.Context, directory.Replica, bool, bool) error
 }
 
 // Cover implements Catalog.
-func (p *pair) Cover(context.Context, []directory.StoredShard) error { return nil }
+func (p *pair) MarkReplicated(context.Context, []directory.StoredShard) error { return nil }
 
 // HandOver implements Catalog.
 func (p *pair) HandOver(context.Context, directory.Replica, []directory.StoredShard, bool) error {
-	return errLacks
+	return errIncomplete
 }
 
 // conn is the owner's end of a link.
@@ -110,17 +110,17 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	o := Options{
 		Catalog: p, Log: log, Topology: p.where, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
 		Suspected: func(directory.MemberNumber) bool { return true },
-		Memory:    Memory{Room: func(directory.MemberNumber) bool { return true }, Spare: func() int64 { return math.MaxInt64 }},
-		Alone:     func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
-		Load: func() uint64 { return 0 }, Retry: time.Millisecond,
-		Links: func() netloop.Driver {
+		Memory:    Memory{HasHeadroom: func(directory.MemberNumber) bool { return true }, Headroom: func() int64 { return math.MaxInt64 }},
+		Isolated:  func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
+		CommandCount: func() uint64 { return 0 }, RetryDelay: time.Millisecond,
+		NewDriver: func() netloop.Driver {
 			d, err := netloop.New(netloop.Options{Loops: 1, Portable: seed%2 == 0}, Handler{}, func() int { return 0 })
 			if err != nil {
 				t.Fatal(err)
 			}
 			return d
 		},
-		Wake: func(context.Context) error { return nil },
+		EnableLog: func(context.Context) error { return nil },
 		Dial: func(context.Context, *directory.Member) (net.Conn, error) {
 			p.links.Add(1)
 			c, err := net.Dial("tcp", l.Addr().String())
@@ -142,7 +142,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 		f(&o)
 	}
 	p.partner = New(o)
-	p.partner.tidy(d) // A link starts only after the replica has followed the primary's directory.
+	p.partner.releaseUnneeded(d) // A link starts only after the replica has followed the primary's directory.
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
 		for {
@@ -193,7 +193,7 @@ func (p *pair) synced() bool {
 // take takes over from the node, which has ended, and compares what the partner has.
 func (p *pair) take() {
 	p.t.Helper()
-	p.compare(p.partner.Take(1))
+	p.compare(p.partner.Promote(1))
 }
 
 // compare compares a copy with what the node has.
@@ -231,7 +231,7 @@ func TestPartner(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := newPair(t, seed)
 			p.work(3000)
-			p.owner.Follow(p.where.Load())
+			p.owner.ApplyTopology(p.where.Load())
 			p.until("the partner is in sync", p.synced)
 			p.work(2000)
 			p.settle()
@@ -249,7 +249,7 @@ func TestBrokenLinks(t *testing.T) {
 	for n := range links {
 		p.breaks <- 1 + p.node.Rand.Int64N(1<<(5+n/2))
 	}
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync by a whole link", func() bool { return p.synced() && p.links.Load() > links })
 	p.settle()
 	p.take()
@@ -259,7 +259,7 @@ func TestBrokenLinks(t *testing.T) {
 // it.
 func TestSilentPartner(t *testing.T) {
 	p := newPair(t, 0)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	p.settle()
 	p.mute.Store(true)
@@ -269,7 +269,7 @@ func TestSilentPartner(t *testing.T) {
 	if time.Sleep(10 * time.Millisecond); p.node.Log.Committed() == p.node.Log.Last() {
 		t.Fatal("what the partner lacks counts as safe")
 	}
-	for range maxSilence {
+	for range suspectedTimeoutTicks {
 		p.owner.Tick()
 	}
 	if !p.synced() {
@@ -293,12 +293,12 @@ func TestSilentPartner(t *testing.T) {
 // TestLargeValue: a value of many megabytes is no silence, and comes whole.
 func TestLargeValue(t *testing.T) {
 	p := newPair(t, 1)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	value := strings.Repeat("0123456789abcdef", 1<<20)
-	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	l := p.owner.remote[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	const tries = 50 // this goroutine may not run often enough while one value travels
-	for try, ticks := 0, 0; ticks <= maxSilence; try++ {
+	for try, ticks := 0, 0; ticks <= suspectedTimeoutTicks; try++ {
 		if try == tries {
 			t.Fatalf("the partner has said %d times that more has come", ticks)
 		}
@@ -324,11 +324,11 @@ func TestLargeValue(t *testing.T) {
 
 // TestHas: what a partner says of its shards comes back, and nonsense is refused.
 func TestHas(t *testing.T) {
-	if _, err := parseHas(make([]byte, 17)); err == nil {
+	if _, err := parseInventory(make([]byte, 17)); err == nil {
 		t.Error("17 bytes are taken")
 	}
-	h, err := parseHas(slices.Concat(make([]byte, 8), []byte{7, 0, 0, 0, 0, 0, 0, 0}, []byte{1, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 8)))
-	if err != nil || h.epochs[0] != 7 || !h.arriving[1] {
+	h, err := parseInventory(slices.Concat(make([]byte, 8), []byte{7, 0, 0, 0, 0, 0, 0, 0}, []byte{1, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 8)))
+	if err != nil || h.epochs[0] != 7 || !h.importing[1] {
 		t.Error(h, err)
 	}
 }
@@ -339,16 +339,16 @@ func TestLinksGoOn(t *testing.T) {
 	for seed := range uint64(6) {
 		p := newPair(t, seed)
 		p.work(1000)
-		p.owner.Follow(p.where.Load())
+		p.owner.ApplyTopology(p.where.Load())
 		p.until("the partner is in sync", p.synced)
 		const breaks = 8
 		for n := range breaks {
 			p.work(300)
 			p.owner.Tick()
 			before := p.owner.Stats()
-			p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
+			p.owner.remote[directory.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
 			p.until("the link is another one", func() bool { return p.owner.Stats().Resumed > before.Resumed && p.synced() })
-			if now := p.owner.Stats(); now.FullSyncs != shards || now.Lapsed != 0 {
+			if now := p.owner.Stats(); now.FullSyncs != shards || now.ResumeFailures != 0 {
 				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)
 			}
 		}

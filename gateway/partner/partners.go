@@ -27,8 +27,8 @@ import (
 type Catalog interface {
 	AddReplica(ctx context.Context, at directory.Replica, has []directory.StoredShard) error
 	DropReplica(ctx context.Context, at directory.Replica, alone, retained bool) error
-	Cover(ctx context.Context, has []directory.StoredShard) error
-	HandOver(ctx context.Context, to directory.Replica, shards []directory.StoredShard, lent bool) error
+	MarkReplicated(ctx context.Context, has []directory.StoredShard) error
+	HandOver(ctx context.Context, to directory.Replica, shards []directory.StoredShard, temporary bool) error
 }
 
 // Options make Partners.
@@ -38,164 +38,164 @@ type Options struct {
 	Topology *directory.Store
 	Shards   []*shard.Handle
 	// Wake makes all append to Log who have something to say there.
-	Wake func(context.Context) error
+	EnableLog func(context.Context) error
 	// Dial opens a link to a member.
 	Dial func(ctx context.Context, m *directory.Member) (net.Conn, error)
 	// Links starts the driver whose only loop reads the links. Its handler is a Handler.
-	Links func() netloop.Driver
+	NewDriver func() netloop.Driver
 	// Load is that of shard.Copy.
-	Load func() uint64
+	CommandCount func() uint64
 	// Outcomes returns the sagas that have committed on this node and may still be asked for.
 	Outcomes func() []changelog.Saga
 	// Suspected tells whether gossip suspects that a member is down.
 	Suspected func(directory.MemberNumber) bool
 	Memory    Memory
 	// Alone tells whether this node reaches no other one.
-	Alone  func() bool
-	Disk   Disk
-	Logger *slog.Logger
-	Retry  time.Duration // 0: firstRetry
+	Isolated   func() bool
+	Disk       DiskOptions
+	Logger     *slog.Logger
+	RetryDelay time.Duration // 0: firstRetry
 }
 
 // Partners are those who have copies of this node's shards, and the copies that it has of others'.
-type Partners struct {
-	o      Options
+type Manager struct {
+	opts   Options
 	ctx    context.Context
 	cancel context.CancelFunc
-	done   sync.WaitGroup
-	links  func() netloop.Driver // reads them, and is started by the first
+	wg     sync.WaitGroup
+	driver func() netloop.Driver // reads them, and is started by the first
 
-	started atomic.Bool
-	tally
+	driverStarted atomic.Bool
+	counters
 	backlog backlog
 	// swap is held while a copy is taken, or goes over to another link.
-	swap sync.Mutex
+	swapMu sync.Mutex
 
-	mu     sync.Mutex
-	theirs map[directory.Replica]*remoteReplica      // who get this node's log
-	ours   map[directory.IncarnationID]*localReplica // of others' logs
-	parted map[int]parted                            // shards that this node has handed over
+	mu       sync.Mutex
+	remote   map[directory.Replica]*remoteReplica      // who get this node's log
+	local    map[directory.IncarnationID]*localReplica // of others' logs
+	retained map[int]retainedShard                     // shards that this node has handed over
 	// partedBytes is what updateAccounts has charged for parted.
-	partedBytes int64
+	retainedBytes int64
 	// rested are partners that rest, or have not had a link since. The backlog is kept for them.
 	restarting map[directory.MemberNumber]directory.IncarnationID
 	// followed is the last directory that Follow got. The node has taken all that this gives it.
-	followed *directory.Topology
+	applied *directory.Topology
 }
 
 // tally counts how copies came to what they have.
-type tally struct {
+type counters struct {
 	fullSyncs atomic.Uint64 // shards of this node that were copied to a partner
-	adopted   atomic.Uint64 // copies that began with what this node had as their owner
+	reused    atomic.Uint64 // copies that began with what this node had as their owner
 	resumed   atomic.Uint64 // links that went on from where a partner was
-	lapsed    atomic.Uint64 // links that could not
-	read      atomic.Uint64 // see Peek
+	expired   atomic.Uint64 // links that could not
+	reads     atomic.Uint64 // see Peek
 }
 
 // Stats returns the present figures.
-func (t *tally) Stats() session.ReplicationStats {
-	return session.ReplicationStats{FullSyncs: t.fullSyncs.Load(), Adopted: t.adopted.Load(), Resumed: t.resumed.Load(), Lapsed: t.lapsed.Load(), Read: t.read.Load()}
+func (c *counters) Stats() session.ReplicationStats {
+	return session.ReplicationStats{FullSyncs: c.fullSyncs.Load(), Adopted: c.reused.Load(), Resumed: c.resumed.Load(), ResumeFailures: c.expired.Load(), ReplicaReads: c.reads.Load()}
 }
 
 // New returns Partners that have no links yet.
-func New(o Options) *Partners {
-	o.Retry = cmp.Or(o.Retry, firstRetry)
-	p := &Partners{o: o, theirs: map[directory.Replica]*remoteReplica{}, ours: map[directory.IncarnationID]*localReplica{}, parted: map[int]parted{}}
+func New(o Options) *Manager {
+	o.RetryDelay = cmp.Or(o.RetryDelay, defaultRetryDelay)
+	p := &Manager{opts: o, remote: map[directory.Replica]*remoteReplica{}, local: map[directory.IncarnationID]*localReplica{}, retained: map[int]retainedShard{}}
 	p.restarting = map[directory.MemberNumber]directory.IncarnationID{}
-	p.links = sync.OnceValue(func() netloop.Driver {
-		p.started.Store(true)
-		return o.Links()
+	p.driver = sync.OnceValue(func() netloop.Driver {
+		p.driverStarted.Store(true)
+		return o.NewDriver()
 	})
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	if o.Disk.Dir != "" {
-		p.done.Go(keeper{p}.run)
+		p.wg.Go(diskManager{p}.run)
 	}
 	return p
 }
 
 // Loops returns the event loop that reads the replication links, if it has been started.
-func (p *Partners) Loops() []netloop.PostFunc {
-	if !p.started.Load() {
+func (mgr *Manager) Loops() []netloop.PostFunc {
+	if !mgr.driverStarted.Load() {
 		return nil
 	}
-	return netloop.Loops(p.links())
+	return netloop.Loops(mgr.driver())
 }
 
 // Stop ends all links, and frees the copies. Nothing that waits for a partner may leave the node after that.
-func (p *Partners) Stop() {
-	p.cancel()
-	p.mu.Lock()
-	replicas := p.ours
-	p.ours = nil
-	for _, was := range p.parted {
-		was.ks.Close()
+func (mgr *Manager) Stop() {
+	mgr.cancel()
+	mgr.mu.Lock()
+	replicas := mgr.local
+	mgr.local = nil
+	for _, prev := range mgr.retained {
+		prev.ks.Close()
 	}
-	p.parted = nil
-	p.mu.Unlock()
+	mgr.retained = nil
+	mgr.mu.Unlock()
 	for _, c := range replicas { // the order has no effect
 		c.drop()
 	}
-	p.done.Wait()
-	if p.started.Load() {
-		p.links().Close()
+	mgr.wg.Wait()
+	if mgr.driverStarted.Load() {
+		mgr.driver().Close()
 	}
 }
 
 // Follow gives the log to those who are to have it by a directory, and frees copies that are not needed. Calls must not
 // overlap.
-func (p *Partners) Follow(d *directory.Topology) {
-	p.choose(d)
-	p.tidy(d)
+func (mgr *Manager) ApplyTopology(d *directory.Topology) {
+	mgr.selectReplicas(d)
+	mgr.releaseUnneeded(d)
 }
 
 // Sever ends the links of a process that is no member any more. Call it before its shards close: the log says so, and a partner that has not heard yet
 // that it takes over would drop them from its copy.
-func (p *Partners) CloseLinks() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, one := range p.theirs { // the order has no effect
-		if l := one.link.Load(); l != nil {
+func (mgr *Manager) CloseLinks() {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	for _, replica := range mgr.remote { // the order has no effect
+		if l := replica.link.Load(); l != nil {
 			l.fail(errClosed)
 		}
 	}
 }
 
 // choose begins to give the log to new partners. Those who are not to have it any more keep it until the others have all.
-func (p *Partners) choose(d *directory.Topology) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ctx.Err() != nil {
+func (mgr *Manager) selectReplicas(d *directory.Topology) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.ctx.Err() != nil {
 		return
 	}
-	wanted, ready := wantedBy(d, p.theirs), true
-	maps.DeleteFunc(p.restarting, func(n directory.MemberNumber, was directory.IncarnationID) bool {
+	wanted, ready := wantedReplicas(d, mgr.remote), true
+	maps.DeleteFunc(mgr.restarting, func(n directory.MemberNumber, prev directory.IncarnationID) bool {
 		m := d.Member(n)
-		return m == nil || !m.Restarting && m.IncarnationID == was || !wanted[directory.Replica{Member: n, IncarnationID: m.IncarnationID}]
+		return m == nil || !m.Restarting && m.IncarnationID == prev || !wanted[directory.Replica{Member: n, IncarnationID: m.IncarnationID}]
 	})
-	for at, stays := range wanted { // the order has no effect
-		m, one := d.Member(at.Member), p.theirs[at]
+	for at, permanent := range wanted { // the order has no effect
+		m, replica := d.Member(at.Member), mgr.remote[at]
 		if m.Restarting {
-			p.restarting[at.Member] = at.IncarnationID
+			mgr.restarting[at.Member] = at.IncarnationID
 		}
-		if one == nil && m.State != directory.Down {
-			one = p.begin(*m, at, !stays)
-			p.theirs[at] = one
+		if replica == nil && m.State != directory.Down {
+			replica = mgr.startReplica(*m, at, !permanent)
+			mgr.remote[at] = replica
 		}
-		ready = ready && (!stays || one != nil && one.is(inSync))
+		ready = ready && (!permanent || replica != nil && replica.inState(stateInSync))
 	}
-	for at, one := range p.theirs {
+	for at, replica := range mgr.remote {
 		m := d.Member(at.Member)
-		stays, known := wanted[at]
-		over := m == nil || m.IncarnationID != at.IncarnationID || m.State == directory.Down || one.guest && (stays || !known)
-		if over || !known && placement.CanDropReplica(d, m, ready) {
-			one.cancel()
+		permanent, known := wanted[at]
+		obsolete := m == nil || m.IncarnationID != at.IncarnationID || m.State == directory.Down || replica.switchbackOnly && (permanent || !known)
+		if obsolete || !known && placement.CanDropReplica(d, m, ready) {
+			replica.cancel()
 		}
-		one.stir()
+		replica.wake()
 	}
 }
 
 // wantedBy returns who is to get this node's log; false: as a guest. For each partner that is astray it has one more of the ring.
-func wantedBy(d *directory.Topology, theirs map[directory.Replica]*remoteReplica) map[directory.Replica]bool {
+func wantedReplicas(d *directory.Topology, remote map[directory.Replica]*remoteReplica) map[directory.Replica]bool {
 	wanted := map[directory.Replica]bool{}
 	if d.LocalMember() == nil {
 		return wanted
@@ -212,7 +212,7 @@ func wantedBy(d *directory.Topology, theirs map[directory.Replica]*remoteReplica
 		}
 		m := d.Member(n)
 		at := directory.Replica{Member: n, IncarnationID: m.IncarnationID}
-		if wanted[at] = true; theirs[at] == nil || !theirs[at].astray() || m.Restarting {
+		if wanted[at] = true; remote[at] == nil || !remote[at].unreachable() || m.Restarting {
 			missing--
 		}
 	}
@@ -220,186 +220,186 @@ func wantedBy(d *directory.Topology, theirs map[directory.Replica]*remoteReplica
 }
 
 // ended forgets a partner.
-func (p *Partners) ended(one *remoteReplica) {
-	p.mu.Lock()
-	delete(p.theirs, one.at)
-	p.mu.Unlock()
-	if p.ctx.Err() == nil {
-		p.choose(p.o.Topology.Load())
+func (mgr *Manager) removeReplica(replica *remoteReplica) {
+	mgr.mu.Lock()
+	delete(mgr.remote, replica.id)
+	mgr.mu.Unlock()
+	if mgr.ctx.Err() == nil {
+		mgr.selectReplicas(mgr.opts.Topology.Load())
 	}
 }
 
 // keptFor is how long a copy is kept whose link has ended, and that the catalog does not count. It may be about to.
-const keptFor = 10 * time.Second
+const disconnectedRetention = 10 * time.Second
 
 // recalledFor is how long a copy is kept that is takeover.Recalled: far longer than two takeovers take.
-const recalledFor = time.Minute
+const outcomeRetention = time.Minute
 
 // tidy frees what is not needed by a new directory.
-func (p *Partners) tidy(d *directory.Topology) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.followed = d; d.LocalMember() == nil {
+func (mgr *Manager) releaseUnneeded(d *directory.Topology) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.applied = d; d.LocalMember() == nil {
 		return
 	}
-	for _, c := range p.ours { // the order has no effect
-		p.done.Go(func() { c.part(d) })
+	for _, c := range mgr.local { // the order has no effect
+		mgr.wg.Go(func() { c.dropMovedShards(d) })
 	}
-	p.prune(d)
+	mgr.prune(d)
 }
 
 // followedEpoch returns the epoch of the last directory that Follow got.
-func (p *Partners) followedEpoch() uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.followed == nil {
+func (mgr *Manager) topologyEpoch() uint64 {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.applied == nil {
 		return 0
 	}
-	return p.followed.Epoch
+	return mgr.applied.Epoch
 }
 
 // Expire frees what was kept for a while only, as no other directory may come for long. Call it only while the node has its lease: else
 // the catalog may count a copy, and the node not know.
-func (p *Partners) Expire() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if d := p.followed; d != nil && d.LocalMember() != nil {
-		p.prune(d)
+func (mgr *Manager) Expire() {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if d := mgr.applied; d != nil && d.LocalMember() != nil {
+		mgr.prune(d)
 	}
 }
 
 // prune frees copies of processes that nobody will take over from, and shards that nobody goes on with. The caller holds p.mu.
-func (p *Partners) prune(d *directory.Topology) {
+func (mgr *Manager) prune(d *directory.Topology) {
 	me := d.LocalMember()
-	for n, was := range p.parted {
-		if a := d.Assignments[n]; time.Since(was.at) > keptFor && a.PreferredPrimary != d.Self || a.Epoch > was.epoch+1 {
-			delete(p.parted, n)
-			p.done.Go(was.ks.Close)
+	for n, prev := range mgr.retained {
+		if a := d.Assignments[n]; time.Since(prev.at) > disconnectedRetention && a.PreferredPrimary != d.Self || a.Epoch > prev.epoch+1 {
+			delete(mgr.retained, n)
+			mgr.wg.Go(prev.ks.Close)
 		}
 	}
-	for process, c := range p.ours {
-		m := d.Member(c.of.Member)
+	for process, c := range mgr.local {
+		m := d.Member(c.primary.Member)
 		switch {
-		case takeover.Needed(d, process), takeover.Recalled(d, process) && !c.endedFor(recalledFor):
-		case m != nil && m.IncarnationID == process && (m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.endedFor(keptFor)):
-		case m == nil && !c.endedFor(keptFor), !d.IncarnationEnded(process) && d.ByIncarnation(process) == nil:
+		case takeover.Needed(d, process), takeover.HoldsOutcomes(d, process) && !c.disconnectedFor(outcomeRetention):
+		case m != nil && m.IncarnationID == process && (m.HasInSyncReplica(me) || m.HasStaleReplica(me) || !c.disconnectedFor(disconnectedRetention)):
+		case m == nil && !c.disconnectedFor(disconnectedRetention), !d.IncarnationEnded(process) && d.ByIncarnation(process) == nil:
 		default:
-			delete(p.ours, process)
-			p.done.Go(c.drop)
+			delete(mgr.local, process)
+			mgr.wg.Go(c.drop)
 		}
 	}
 }
 
 // Tick is called several times a second. It returns the size of all backlogs in bytes.
-func (p *Partners) Tick() (backlogBytes int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.updateAccounts()
-	for _, c := range p.ours {
+func (mgr *Manager) Tick() (backlogBytes int64) {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	mgr.updateAccounts()
+	for _, c := range mgr.local {
 		backlogBytes += c.tail.size()
 	}
-	needed := p.o.Log.Last()
-	for _, one := range p.theirs { // the order has no effect
-		one.tick()
-		if l := one.link.Load(); l != nil {
-			needed = min(needed, l.has())
-		} else if had := one.had.Load(); had > 0 {
+	needed := mgr.opts.Log.Last()
+	for _, replica := range mgr.remote { // the order has no effect
+		replica.tick()
+		if l := replica.link.Load(); l != nil {
+			needed = min(needed, l.ackedPosition())
+		} else if had := replica.lastPosition.Load(); had > 0 {
 			needed = min(needed, had)
 		}
 	}
-	if len(p.restarting) == 0 && len(lentBy(p.o.Topology.Load(), 0)) == 0 {
-		p.backlog.trim(needed)
+	if len(mgr.restarting) == 0 && len(borrowedShards(mgr.opts.Topology.Load(), 0)) == 0 {
+		mgr.backlog.trim(needed)
 	}
-	return backlogBytes + p.backlog.size()
+	return backlogBytes + mgr.backlog.size()
 }
 
 // Collect frees what the owners of copies have deleted, for up to budget. Links are read in between.
-func (p *Partners) Collect(budget time.Duration) {
-	p.mu.Lock()
-	replicas := slices.Collect(maps.Values(p.ours))
-	p.mu.Unlock()
+func (mgr *Manager) Collect(budget time.Duration) {
+	mgr.mu.Lock()
+	replicas := slices.Collect(maps.Values(mgr.local))
+	mgr.mu.Unlock()
 	for end := time.Now().Add(budget); len(replicas) > 0 && time.Now().Before(end); runtime.Gosched() {
 		replicas = slices.DeleteFunc(replicas, func(c *localReplica) bool { return !c.collect() })
 	}
 }
 
 // take makes c the copy of a process's log, with all that an earlier link has brought; false: there are none any more.
-func (p *Partners) take(c *localReplica) bool {
-	p.swap.Lock()
-	defer p.swap.Unlock()
-	if before := p.copyOf(c.of.IncarnationID); before != nil {
-		c.goOn(before)
+func (mgr *Manager) register(c *localReplica) bool {
+	mgr.swapMu.Lock()
+	defer mgr.swapMu.Unlock()
+	if prev := mgr.findLocal(c.primary.IncarnationID); prev != nil {
+		c.resumeFrom(prev)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ours != nil {
-		p.ours[c.of.IncarnationID] = c
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	if mgr.local != nil {
+		mgr.local[c.primary.IncarnationID] = c
 	}
-	return p.ours != nil
+	return mgr.local != nil
 }
 
 // Accept takes the log of another member's process from a link. It goes on with an earlier copy, if there is one: the process opens
 // another link only when the catalog does not count that any more.
-func (p *Partners) Accept(from *directory.Member, sock net.Conn) {
-	c := newLocalReplica(directory.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, sock, p)
-	if !p.take(c) {
+func (mgr *Manager) Accept(from *directory.Member, sock net.Conn) {
+	c := newLocalReplica(directory.Replica{Member: from.Number, IncarnationID: from.IncarnationID}, sock, mgr)
+	if !mgr.register(c) {
 		c.drop()
 		sock.Close()
 		return
 	}
-	err := p.o.Wake(p.ctx) // this node may have to take over, and has something to say in its log then
+	err := mgr.opts.EnableLog(mgr.ctx) // this node may have to take over, and has something to say in its log then
 	if err == nil {
-		err = read(p.links(), sock, c)
+		err = adoptLink(mgr.driver(), sock, c)
 	}
 	if err != nil {
-		p.o.Logger.Debug("a link for a copy cannot be read", "of", from.Name, "error", err)
-		c.ended(err)
+		mgr.opts.Logger.Debug("a link for a copy cannot be read", "of", from.Name, "error", err)
+		c.onClose(err)
 		sock.Close()
 	}
 }
 
 // Hand returns the copies of shards that a process has handed over to this one, which goes on to give it its log.
-func (p *Partners) Hand(process directory.IncarnationID, shards []int) (map[int]replay.Shard, error) {
-	p.swap.Lock()
-	defer p.swap.Unlock()
-	c := p.copyOf(process)
+func (mgr *Manager) AcceptSwitchover(process directory.IncarnationID, shards []int) (map[int]replay.Shard, error) {
+	mgr.swapMu.Lock()
+	defer mgr.swapMu.Unlock()
+	c := mgr.findLocal(process)
 	if c == nil {
 		return nil, nil
 	}
-	handed, err := c.hand(shards)
+	handed, err := c.extractShards(shards)
 	c.mu.Lock()
 	f := c.disk.files
 	c.mu.Unlock()
-	_ = keeper{p}.flush(f) // this node's log must not outlive the data that it changes; the next write tells of an error
+	_ = diskManager{mgr}.flush(f) // this node's log must not outlive the data that it changes; the next write tells of an error
 	return handed, err
 }
 
 // Peek is that of session.Copying.
-func (p *Partners) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
-	d := p.o.Topology.Load()
+func (mgr *Manager) Peek(shard int, f func(*keyspace.Keyspace) bool) bool {
+	d := mgr.opts.Topology.Load()
 	a, me := &d.Assignments[shard], d.LocalMember()
 	primary := d.Member(a.Primary)
 	if me == nil || primary == nil || !primary.HasInSyncReplica(me) {
 		return false
 	}
-	c := p.copyOf(primary.IncarnationID)
+	c := mgr.findLocal(primary.IncarnationID)
 	if c == nil || !c.mu.TryLock() {
 		return false
 	}
 	defer c.mu.Unlock()
-	if c.busy || c.over || c.end.Load() != nil {
+	if c.applying || c.closed || c.disconnectedAt.Load() != nil {
 		return false
 	}
 	if ks := c.standby.ReadableKeyspace(shard, a.Epoch); ks == nil || !f(ks) {
 		return false
 	}
-	p.read.Add(1)
+	mgr.reads.Add(1)
 	return true
 }
 
 // copyOf returns the copy of a process's log, nil if there is none.
-func (p *Partners) copyOf(process directory.IncarnationID) *localReplica {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.ours[process]
+func (mgr *Manager) findLocal(process directory.IncarnationID) *localReplica {
+	mgr.mu.Lock()
+	defer mgr.mu.Unlock()
+	return mgr.local[process]
 }

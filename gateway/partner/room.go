@@ -16,16 +16,16 @@ import (
 // of one node could make the others run out of memory.
 
 // leastGrowth is by how many bytes a copy may grow in any case while its partner is full: see outgrown.
-const leastGrowth = 16 << 20
+const minGrowthAllowance = 16 << 20
 
 var errFull = errors.New("the partner has no room for the copy within its maxmemory")
 
 // Memory tells who has room for copies.
 type Memory struct {
 	// Room tells whether a member is not full.
-	Room func(directory.MemberNumber) bool
+	HasHeadroom func(directory.MemberNumber) bool
 	// Spare returns for how many more bytes this node has room.
-	Spare func() int64
+	Headroom func() int64
 	// Node is charged with the memory of this node's replicas. It may be nil.
 	Node *engine.Memory
 }
@@ -34,12 +34,12 @@ type Memory struct {
 // Otherwise it is in transit: it is only kept until its successor is in sync or its shards have been promoted, and
 // evicting keys for it would be a permanent loss for a temporary need.
 func (c *localReplica) accounts() replay.Accounts {
-	node, d := c.p.o.Memory.Node, c.p.o.Topology.Load()
+	node, d := c.mgr.opts.Memory.Node, c.mgr.opts.Topology.Load()
 	if node == nil {
 		return replay.Accounts{}
 	}
-	m := d.Member(c.of.Member)
-	if m == nil || m.IncarnationID != c.of.IncarnationID || !mutual(d, m.Number) || c.end.Load() != nil && !whole(d, c) {
+	m := d.Member(c.primary.Member)
+	if m == nil || m.IncarnationID != c.primary.IncarnationID || !replicates(d, m.Number) || c.disconnectedAt.Load() != nil && !isInSync(d, c) {
 		return replay.Accounts{Data: &node.Transit, Transit: &node.Transit}
 	}
 	return replay.Accounts{Data: &node.Replicas, Transit: &node.Transit, Freeing: &node.FreeingReplicas}
@@ -47,45 +47,45 @@ func (c *localReplica) accounts() replay.Accounts {
 
 // updateAccounts applies changes of the topology to the accounts of the replicas, and charges the shards that this node has
 // handed over but still keeps. The caller holds p.mu.
-func (p *Partners) updateAccounts() {
-	for _, c := range p.ours {
-		c.weighed.Load().ChargeTo(c.accounts())
+func (mgr *Manager) updateAccounts() {
+	for _, c := range mgr.local {
+		c.standbyRef.Load().ChargeTo(c.accounts())
 	}
-	parted := int64(0)
-	for _, was := range p.parted {
-		parted += was.ks.Arena.Footprint()
+	retained := int64(0)
+	for _, prev := range mgr.retained {
+		retained += prev.ks.Arena.Footprint()
 	}
-	if node := p.o.Memory.Node; node != nil {
-		node.Transit.Add(parted - p.partedBytes)
+	if node := mgr.opts.Memory.Node; node != nil {
+		node.Transit.Add(retained - mgr.retainedBytes)
 	}
-	p.partedBytes = parted
+	mgr.retainedBytes = retained
 }
 
 // FreeDeleted frees a bounded part of the deleted values in this node's replicas, and reports whether calling it again
 // can free more. It does not block, so that an event loop can call it before it refuses a write or evicts a key.
-func (p *Partners) FreeDeleted() (more bool) {
-	if !p.mu.TryLock() {
+func (mgr *Manager) FreeDeleted() (more bool) {
+	if !mgr.mu.TryLock() {
 		return true
 	}
-	replicas := slices.Collect(maps.Values(p.ours))
-	p.mu.Unlock()
+	replicas := slices.Collect(maps.Values(mgr.local))
+	mgr.mu.Unlock()
 	for _, c := range replicas {
 		if !c.mu.TryLock() {
 			more = true
 			continue
 		}
-		more = !c.busy && !c.over && c.standby.Collect() || more
+		more = !c.applying && !c.closed && c.standby.Collect() || more
 		c.mu.Unlock()
 	}
 	return more
 }
 
 // fits returns errFull unless the partner has room for these shards, and with margin for an eighth more.
-func fits(ctx context.Context, o *remoteReplica, l *link, shards []*shard.Handle, margin bool) error {
+func checkHeadroom(ctx context.Context, r *remoteReplica, l *replicaLink, shards []*shard.Handle, margin bool) error {
 	switch {
-	case len(shards) == 0 || o.guest: // it has had them before
+	case len(shards) == 0 || r.switchbackOnly: // it has had them before
 		return nil
-	case !o.p.o.Memory.Room(o.at.Member):
+	case !r.mgr.opts.Memory.HasHeadroom(r.id.Member):
 		return errFull
 	}
 	need := int64(0)
@@ -98,44 +98,44 @@ func fits(ctx context.Context, o *remoteReplica, l *link, shards []*shard.Handle
 	if margin {
 		need += need / 8
 	}
-	spare, err := l.requestUint64(ctx, frameRoom)
-	if err == nil && need > int64(spare) {
+	headroom, err := l.requestUint64(ctx, frameGetHeadroom)
+	if err == nil && need > int64(headroom) {
 		return errFull
 	}
 	return err
 }
 
 // growth has how many bytes this node's shards took when a partner became full; 0: it is not.
-type growth int64
+type growthBaseline int64
 
 // outgrown tells whether this node's shards have grown by an eighth since the partner is full. A partner that is full for its own keys,
 // or as its limit was lowered, keeps the copy until then.
-func (g *growth) outgrown(o *remoteReplica) bool {
-	if o.p.o.Memory.Room(o.at.Member) {
+func (g *growthBaseline) exceeded(r *remoteReplica) bool {
+	if r.mgr.opts.Memory.HasHeadroom(r.id.Member) {
 		*g = 0
 		return false
 	}
-	now := growth(1)
-	for _, s := range o.p.o.Shards {
-		now += growth(s.Engine.Resident.Load())
+	now := growthBaseline(1)
+	for _, s := range r.mgr.opts.Shards {
+		now += growthBaseline(s.Engine.Resident.Load())
 	}
 	if *g == 0 {
 		*g = now
 	}
-	return now-*g > max(*g/8, leastGrowth)
+	return now-*g > max(*g/8, minGrowthAllowance)
 }
 
 // lacksRoom says in the log that a partner has no room, once until it has had some.
-func (o *remoteReplica) warnFull() {
-	if !o.cramped {
-		o.p.o.Logger.Warn("a partner has no room for copies of this node's shards: raise its maxmemory, or add a node", "partner", o.member.Name)
+func (r *remoteReplica) warnFull() {
+	if !r.warnedFull {
+		r.mgr.opts.Logger.Warn("a partner has no room for copies of this node's shards: raise its maxmemory, or add a node", "partner", r.member.Name)
 	}
-	o.cramped = true
+	r.warnedFull = true
 }
 
 // free has a partner free its copy, which the catalog does not count. The partner ends the link instead of an answer.
-func free(ctx context.Context, o *remoteReplica, l *link) {
-	if o.warnFull(); followed(ctx, o, l) == nil {
+func freeRemote(ctx context.Context, r *remoteReplica, l *replicaLink) {
+	if r.warnFull(); awaitTopology(ctx, r, l) == nil {
 		_, _ = l.request(ctx, frameFree)
 	}
 }

@@ -23,41 +23,41 @@ func TestSilentMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ours.Close()
-	theirs, err := listener.AcceptTCP()
+	remote, err := listener.AcceptTCP()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer theirs.Close()
-	l, o := newLink(ours), &remoteReplica{p: New(p.owner.o)}
-	defer o.p.Stop()
+	defer remote.Close()
+	l, o := newLink(ours), &remoteReplica{mgr: New(p.owner.opts)}
+	defer o.mgr.Stop()
 	defer l.fail(errClosed)
-	o.p.o.Suspected, l.gates = nobody, true
+	o.mgr.opts.Suspected, l.synchronous = nobody, true
 	o.link.Store(l)
 	dropped := func() bool {
-		for range maxSilence + 1 {
+		for range suspectedTimeoutTicks + 1 {
 			o.tick()
 		}
-		return len(l.quiet) > 0
+		return len(l.unresponsive) > 0
 	}
-	if l.Enqueue([]byte{frameAsk}); dropped() {
+	if l.Enqueue([]byte{frameGetInventory}); dropped() {
 		t.Fatal("a partner that is busy is dropped")
 	}
-	l.silence = 0
-	raw, _ := theirs.SyscallConn()
+	l.silentTicks = 0
+	raw, _ := remote.SyscallConn()
 	_ = raw.Control(func(fd uintptr) { // a filter that lets no packet through
 		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}})
 	})
 	if err != nil {
 		t.Skip("packets cannot be dropped here: ", err)
 	}
-	l.Enqueue([]byte{frameAsk})
-	if p.until("the system sends again", func() bool { return netloop.Unanswered(l.sock) }); !dropped() {
+	l.Enqueue([]byte{frameGetInventory})
+	if p.until("the system sends again", func() bool { return netloop.Retransmitting(l.sock) }); !dropped() {
 		t.Error("it is waited for")
 	}
-	l.gates = false // it is dropped, and would go on to get the log
+	l.synchronous = false // it is dropped, and would go on to get the log
 	p.until("the link is given up, so that another one is dialled", func() bool {
 		o.tick()
-		return l.why() != nil
+		return l.cause() != nil
 	})
 }
 

@@ -12,60 +12,60 @@ import (
 
 // A partner that is suspected for nothing, as its machine is busy, is given more time from then on, up to a limit.
 func TestSilence(t *testing.T) {
-	l := &link{gates: true, owed: paid, quiet: make(chan struct{}, 1)}
+	l := &replicaLink{synchronous: true, catchUpTarget: targetReached, unresponsive: make(chan struct{}, 1)}
 	dropped := func(suspected bool) (ticks int) {
-		for l.sent++; len(l.quiet) == 0; ticks++ {
-			l.silent(suspected)
+		for l.sent++; len(l.unresponsive) == 0; ticks++ {
+			l.checkLiveness(suspected)
 		}
-		<-l.quiet
-		l.acked(l.sent, 0)
+		<-l.unresponsive
+		l.onAck(l.sent, 0)
 		return ticks
 	}
-	for i, want := range []int{maxSilence + 1, 3*maxSilence + 1, maxBusySilence + 1, maxBusySilence + 1} {
+	for i, want := range []int{suspectedTimeoutTicks + 1, 3*suspectedTimeoutTicks + 1, maxTimeoutTicks + 1, maxTimeoutTicks + 1} {
 		if got := dropped(true); got != want {
 			t.Errorf("%d: it is dropped after %d ticks, not %d", i, got, want)
 		}
 	}
-	for range 10 * slowFor { // it answers at once
-		l.silent(true)
+	for range 10 * slowAckHalfLife { // it answers at once
+		l.checkLiveness(true)
 	}
-	if got := dropped(true); got != maxSilence+1 {
+	if got := dropped(true); got != suspectedTimeoutTicks+1 {
 		t.Errorf("much later: after %d ticks", got)
 	}
-	if got := dropped(false); got != maxBusySilence+1 {
+	if got := dropped(false); got != maxTimeoutTicks+1 {
 		t.Errorf("not suspected: after %d ticks", got)
 	}
 }
 
 // What waits for a partner that reads nothing is bounded: then the link ends. Whoever sends records never waits for it.
 func TestUnsentIsBounded(t *testing.T) {
-	ours, theirs := net.Pipe()
-	defer theirs.Close()
+	ours, remote := net.Pipe()
+	defer remote.Close()
 	l, frame := newLink(ours), make([]byte, 1<<20)
-	for sent := 0; l.why() == nil; sent += len(frame) {
+	for sent := 0; l.cause() == nil; sent += len(frame) {
 		if sent > maxUnsent+len(frame) {
 			t.Fatalf("%d bytes wait", sent)
 		}
 		l.Enqueue(frame)
 	}
-	if !errors.Is(l.why(), errSlow) || l.waiting != nil {
-		t.Errorf("the link has ended by %v, and keeps %d buffers", l.why(), len(l.waiting))
+	if !errors.Is(l.cause(), errSlow) || l.queue != nil {
+		t.Errorf("the link has ended by %v, and keeps %d buffers", l.cause(), len(l.queue))
 	}
 }
 
 // A link may end for silence, as when a partner takes too long to agree to an exchange of roles. Then there is another one.
 func TestLinkThatEndsForSilence(t *testing.T) {
 	p := newPair(t, 0)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
-	p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(errSilent)
+	p.owner.remote[directory.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(errUnresponsive)
 	p.until("it is in sync by another link", func() bool { return p.links.Load() > 1 && p.synced() })
 }
 
 // A partner that falls silent while it is asked, or given a shard, is dropped as at any other time.
 func TestSilenceDuringAQuestion(t *testing.T) {
 	p := newPair(t, 0)
-	p.owner.Follow(p.where.Load())
+	p.owner.ApplyTopology(p.where.Load())
 	p.until("the partner is in sync", p.synced)
 	p.settle()
 	p.mute.Store(true)
@@ -74,8 +74,8 @@ func TestSilenceDuringAQuestion(t *testing.T) {
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
 	d.Assignments[0].UnderReplicated = true
 	p.where.Advance(&d)
-	p.owner.Follow(&d)
-	l := p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	p.owner.ApplyTopology(&d)
+	l := p.owner.remote[directory.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	p.until("it is asked", func() bool {
 		idle := l.requestMu.TryLock()
 		if idle {
@@ -95,11 +95,11 @@ func TestLinkWaitsForTheDirectory(t *testing.T) {
 	d := *p.where.Load()
 	d.Epoch++
 	p.where.Advance(&d)
-	p.owner.Follow(&d)
-	p.until("there is a link", func() bool { return p.partner.copyOf(1) != nil })
-	if time.Sleep(5 * lookAgain); p.owner.theirs[directory.Replica{Member: 2, IncarnationID: 2}].link.Load() != nil {
+	p.owner.ApplyTopology(&d)
+	p.until("there is a link", func() bool { return p.partner.findLocal(1) != nil })
+	if time.Sleep(5 * pollInterval); p.owner.remote[directory.Replica{Member: 2, IncarnationID: 2}].link.Load() != nil {
 		t.Fatal("the link has begun")
 	}
-	p.partner.tidy(&d)
+	p.partner.releaseUnneeded(&d)
 	p.until("the partner is in sync", p.synced)
 }

@@ -20,26 +20,26 @@ func (Handler) NewWorker() any { return nil }
 func (Handler) EndIteration(any) bool { return false }
 
 // Arrived implements netloop.Handler.
-func (Handler) Arrived(any, []netloop.Arrival) {}
+func (Handler) Prefetch(any, []netloop.Input) {}
 
 // taker takes what comes from a link. Its methods are called on the links' loop.
-type taker interface {
+type linkReader interface {
 	// take gets all input that was not used so far, and returns how much it has used. c is where it comes from.
-	take(c *netloop.Conn, in []byte) (used int, err error)
+	onData(c *netloop.Conn, in []byte) (used int, err error)
 	// ended is called once there is nothing more.
-	ended(why error)
+	onClose(reason error)
 }
 
 // reading is the session of a link.
-type reading struct {
-	taker
+type linkSession struct {
+	linkReader
 	conn *netloop.Conn
 	err  error
 }
 
 // Data implements netloop.Session.
-func (r *reading) Data(in []byte) int {
-	used, err := r.take(r.conn, in)
+func (r *linkSession) Data(in []byte) int {
+	used, err := r.onData(r.conn, in)
 	if err != nil {
 		r.err = err
 		r.conn.Close()
@@ -48,27 +48,27 @@ func (r *reading) Data(in []byte) int {
 }
 
 // Closed implements netloop.Session.
-func (r *reading) Closed() {
+func (r *linkSession) Closed() {
 	if r.err == nil {
 		r.err = errClosed
 	}
-	r.ended(r.err)
+	r.onClose(r.err)
 }
 
 // read makes the driver's loop read a socket, which is the driver's from now on. Others write to it by a netloop.Wire.
-func read(d netloop.Driver, sock net.Conn, to taker) error {
-	return d.Adopt(sock, nil, func(c *netloop.Conn, _ any) netloop.Session { return &reading{taker: to, conn: c} })
+func adoptLink(d netloop.Driver, sock net.Conn, to linkReader) error {
+	return d.Adopt(sock, nil, func(c *netloop.Conn, _ any) netloop.Session { return &linkSession{linkReader: to, conn: c} })
 }
 
 // shared is a wire to which several goroutines write. A socket takes a long frame in parts, and nothing may come between these.
-type shared struct {
-	netloop.Wire
-	writing sync.Mutex
+type lockedWriter struct {
+	netloop.SocketWriter
+	mu sync.Mutex
 }
 
 // Write implements netloop.Wire.
-func (s *shared) Write(b []byte) (int, error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	return s.Wire.Write(b)
+func (s *lockedWriter) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.SocketWriter.Write(b)
 }

@@ -3,66 +3,66 @@ package peer
 // asked are the requests of a stream that are in flight, in the order in which they were sent. It is a
 // ring, as most answers arrive in that order.
 type requestRing struct {
-	ring  []question // a power of two
-	first uint64     // identity of the oldest
-	next  uint64     // identity of the next
+	ring  []pendingRequest // a power of two
+	first uint64           // identity of the oldest
+	next  uint64           // identity of the next
 }
 
-type question struct {
-	asker  Asker
-	ticket uint64
+type pendingRequest struct {
+	handler ReplyHandler
+	ticket  uint64
 }
 
 // firstRing is the first size of the ring.
-const firstRing = 64
+const initialRingSize = 64
 
 // maxAsked is how many requests may be in flight on one stream.
-const maxAsked = 1 << 16
+const maxInFlight = 1 << 16
 
-func (a *requestRing) len() int { return int(a.next - a.first) }
+func (r *requestRing) len() int { return int(r.next - r.first) }
 
-func (a *requestRing) add(asker Asker, ticket uint64) (id uint64) {
-	if a.len() == len(a.ring) {
-		grown := make([]question, max(firstRing, 2*len(a.ring)))
-		for i := a.first; i != a.next; i++ {
-			grown[i%uint64(len(grown))] = a.ring[i%uint64(len(a.ring))]
+func (r *requestRing) add(handler ReplyHandler, ticket uint64) (id uint64) {
+	if r.len() == len(r.ring) {
+		grown := make([]pendingRequest, max(initialRingSize, 2*len(r.ring)))
+		for i := r.first; i != r.next; i++ {
+			grown[i%uint64(len(grown))] = r.ring[i%uint64(len(r.ring))]
 		}
-		a.ring = grown
+		r.ring = grown
 	}
-	id = a.next
-	a.ring[id%uint64(len(a.ring))] = question{asker, ticket}
-	a.next++
+	id = r.next
+	r.ring[id%uint64(len(r.ring))] = pendingRequest{handler, ticket}
+	r.next++
 	return id
 }
 
 // take removes a question; false if there is none with this identity.
-func (a *requestRing) take(id uint64) (question, bool) {
-	if id-a.first >= a.next-a.first {
-		return question{}, false
+func (r *requestRing) remove(id uint64) (pendingRequest, bool) {
+	if id-r.first >= r.next-r.first {
+		return pendingRequest{}, false
 	}
-	at := &a.ring[id%uint64(len(a.ring))]
+	at := &r.ring[id%uint64(len(r.ring))]
 	q := *at
-	*at = question{}
-	for a.first != a.next && a.ring[a.first%uint64(len(a.ring))].asker == nil {
-		a.first++
+	*at = pendingRequest{}
+	for r.first != r.next && r.ring[r.first%uint64(len(r.ring))].handler == nil {
+		r.first++
 	}
-	return q, q.asker != nil
+	return q, q.handler != nil
 }
 
 // open is a question without an answer.
-type open struct {
-	question
+type unansweredRequest struct {
+	pendingRequest
 	id uint64
 }
 
 // all removes and returns all questions, the oldest first.
-func (a *requestRing) all() (left []open) {
-	for ; a.first != a.next; a.first++ {
-		if q := a.ring[a.first%uint64(len(a.ring))]; q.asker != nil {
-			left = append(left, open{q, a.first})
+func (r *requestRing) drain() (left []unansweredRequest) {
+	for ; r.first != r.next; r.first++ {
+		if q := r.ring[r.first%uint64(len(r.ring))]; q.handler != nil {
+			left = append(left, unansweredRequest{q, r.first})
 		}
 	}
-	a.ring = nil
-	a.first, a.next = 0, 0
+	r.ring = nil
+	r.first, r.next = 0, 0
 	return left
 }

@@ -13,12 +13,12 @@ func TestAskedIsAMap(t *testing.T) {
 		var a requestRing
 		open := map[uint64]uint64{} // tickets by identity
 		var order []uint64          // identities, the oldest first
-		asker := &asking{}
+		handler := &asking{}
 		for range rapid.IntRange(1, 400).Draw(t, "steps") {
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
 			case 0, 1, 2:
 				ticket := rapid.Uint64().Draw(t, "ticket")
-				id := a.add(asker, ticket)
+				id := a.add(handler, ticket)
 				if _, known := open[id]; known {
 					t.Fatalf("identity %d is taken", id)
 				}
@@ -40,11 +40,11 @@ func TestAskedIsAMap(t *testing.T) {
 			case 5: // nobody's
 				take(t, &a, open, rapid.Uint64().Draw(t, "unknown"))
 			}
-			if a.len() < len(open) || len(a.ring) < a.len() || len(a.ring) > max(firstRing, 2*a.len()+firstRing) && len(open) > firstRing {
+			if a.len() < len(open) || len(a.ring) < a.len() || len(a.ring) > max(initialRingSize, 2*a.len()+initialRingSize) && len(open) > initialRingSize {
 				t.Fatalf("%d open, %d in a ring of %d", len(open), a.len(), len(a.ring))
 			}
 		}
-		left := a.all()
+		left := a.drain()
 		if len(left) != len(open) {
 			t.Fatalf("%d are left, want %d", len(left), len(open))
 		}
@@ -58,7 +58,7 @@ func TestAskedIsAMap(t *testing.T) {
 				i++
 			}
 		}
-		if a.len() != 0 || len(a.all()) != 0 {
+		if a.len() != 0 || len(a.drain()) != 0 {
 			t.Fatal("something is left of nothing")
 		}
 	})
@@ -66,7 +66,7 @@ func TestAskedIsAMap(t *testing.T) {
 
 func take(t *rapid.T, a *requestRing, open map[uint64]uint64, id uint64) {
 	ticket, want := open[id]
-	q, ok := a.take(id)
+	q, ok := a.remove(id)
 	if ok != want || ok && q.ticket != ticket {
 		t.Fatalf("take(%d) = %v, %v; want %d, %v", id, q, ok, ticket, want)
 	}
@@ -75,18 +75,18 @@ func take(t *rapid.T, a *requestRing, open map[uint64]uint64, id uint64) {
 
 func TestAskedAllocatesNothing(t *testing.T) {
 	var a requestRing
-	asker := &asking{}
-	for range firstRing {
-		a.add(asker, 1)
+	handler := &asking{}
+	for range initialRingSize {
+		a.add(handler, 1)
 	}
-	for id := range uint64(firstRing) {
-		a.take(id)
+	for id := range uint64(initialRingSize) {
+		a.remove(id)
 	}
 	if n := testing.AllocsPerRun(100, func() {
-		first := a.add(asker, 1)
-		second := a.add(asker, 2)
-		a.take(second)
-		a.take(first)
+		first := a.add(handler, 1)
+		second := a.add(handler, 2)
+		a.remove(second)
+		a.remove(first)
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
@@ -110,10 +110,10 @@ func TestBarrier(t *testing.T) {
 			b.raise(1, uint64(s.raise))
 		}
 		for generation, want := range s.holds {
-			if got := b.holds(1, uint64(generation)); got != want {
+			if got := b.blocks(1, uint64(generation)); got != want {
 				t.Errorf("step %d: generation %d held: %v", i, generation, got)
 			}
-			if b.holds(0, uint64(generation)) {
+			if b.blocks(0, uint64(generation)) {
 				t.Errorf("step %d: generation %d held at another shard", i, generation)
 			}
 		}

@@ -12,13 +12,13 @@ type barrier []atomic.Uint64
 func newBarrier(shards int) barrier { return make(barrier, shards) }
 
 // holds tells whether requests of this generation are refused.
-func (b barrier) holds(shard int, generation uint64) bool { return generation < b[shard].Load() }
+func (b barrier) blocks(shard int, generation uint64) bool { return generation < b[shard].Load() }
 
 // raise notes that a request of this generation was refused.
 func (b barrier) raise(shard int, generation uint64) {
 	for {
-		was := b[shard].Load()
-		if generation < was || b[shard].CompareAndSwap(was, generation+1) {
+		prev := b[shard].Load()
+		if generation < prev || b[shard].CompareAndSwap(prev, generation+1) {
 			return
 		}
 	}

@@ -23,8 +23,8 @@ const (
 	minCountedReply = 8 << 10
 	// An idle burst is forgotten after forgetBurst. One that has deferred requests is kept for forgetDeferredBurst,
 	// which is far longer than its other requests can be in transit on a live connection.
-	forgetBurst         = 10 * time.Second
-	forgetDeferredBurst = 10 * time.Minute
+	burstIdleTimeout     = 10 * time.Second
+	deferredBurstTimeout = 10 * time.Minute
 )
 
 // burst is the latest burst of one client. Its methods accept a nil receiver, which stands for a request outside of any
@@ -37,7 +37,7 @@ type burst struct {
 }
 
 // open reports whether the burst's requests may still be executed. Any goroutine may call it.
-func (b *burst) open() bool { return b == nil || b.replied.Load() < burstWindow }
+func (b *burst) withinWindow() bool { return b == nil || b.replied.Load() < burstWindow }
 
 // count adds a reply of n bytes. Any goroutine may call it.
 func (b *burst) count(n int) {
@@ -89,13 +89,13 @@ func (t *bursts) count(id wire.Burst, n int, now int64) {
 
 // sweep forgets idle bursts.
 func (t *bursts) sweep(now int64) {
-	if len(t.byClient) == 0 || now-t.swept < forgetBurst.Milliseconds() {
+	if len(t.byClient) == 0 || now-t.swept < burstIdleTimeout.Milliseconds() {
 		return
 	}
 	t.swept = now
 	for client, b := range t.byClient {
 		idle := time.Duration(now-b.touched) * time.Millisecond
-		if b.posted == 0 && (idle > forgetDeferredBurst || idle > forgetBurst && b.open()) {
+		if b.posted == 0 && (idle > deferredBurstTimeout || idle > burstIdleTimeout && b.withinWindow()) {
 			delete(t.byClient, client)
 		}
 	}

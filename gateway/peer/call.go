@@ -12,71 +12,71 @@ import (
 // node coordinates a saga.
 
 // called is the rider with the calls of the script that has just run.
-type called struct {
-	note  func([]saga.ScriptCall) // nil: they are counted here
-	topic Topic
-	list  []byte
+type scriptCalls struct {
+	record func([]saga.ScriptCall) // nil: they are counted here
+	topic  Topic
+	list   []byte
 }
 
 // keptCalled is the largest list whose memory is kept.
-const keptCalled = 4 << 10
+const maxRetainedScriptCalls = 4 << 10
 
-func (c *called) clear() {
-	if c.list = c.list[:0]; cap(c.list) > keptCalled {
+func (c *scriptCalls) clear() {
+	if c.list = c.list[:0]; cap(c.list) > maxRetainedScriptCalls {
 		c.list = nil
 	}
 }
 
 // call runs a command on several keys.
-func (s *serving) call(f *frame) error {
-	_, content, ok := takeUint(f.content, true)
+func (c *inboundConn) handleCall(f *frame) error {
+	_, content, ok := readUvarint(f.content, true)
 	if !ok {
 		return errFrame
 	}
-	r := &s.request
-	if err := wire.ParseCall(content, s.net.env.Table, r); err != nil {
+	r := &c.request
+	if err := wire.ParseCall(content, c.net.env.Table, r); err != nil {
 		return err
 	}
-	if !s.bursts.find(r.Burst).open() {
-		s.frame(kindDeferred, f.id, f.content)
+	if !c.bursts.find(r.Burst).withinWindow() {
+		c.writeFrame(kindDeferred, f.id, f.content)
 		return nil
 	}
-	w := &s.conn.W
+	w := &c.conn.W
 	w.Proto = r.Proto
 	start, body := 0, 0
-	w.Buf, start = begin(w.Buf, kindReply, f.id)
+	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 	body = len(w.Buf)
-	if why := s.net.gate(r.Cmd.Flags); why != "" {
-		w.Error(why)
-	} else if s.fenced || !s.net.Ready(r.Cmd, r.Args) || !s.inline(r, body) {
+	if reason := c.net.checkCommand(r.Cmd.Flags); reason != "" {
+		w.Error(reason)
+	} else if c.fenced || !c.net.HasScript(r.Cmd, r.Args) || !c.runInline(r, body) {
 		w.Buf = w.Buf[:start]
-		s.frame(kindRefused, f.id, f.content)
+		c.writeFrame(kindRefused, f.id, f.content)
 		return nil
 	}
-	s.bursts.count(r.Burst, len(w.Buf)-body, s.now)
-	s.finish(start)
+	c.bursts.count(r.Burst, len(w.Buf)-body, c.now)
+	c.endFrame(start)
 	return nil
 }
 
 // inline runs a call at once, and is false if it could not. The reply to a call that panics says whether it
 // was undone.
-func (s *serving) inline(r *wire.Request, body int) (done bool) {
+func (s *inboundConn) runInline(r *wire.Request, body int) (done bool) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.net.recovered(p)
-			why := reply.ErrInternal
+			s.net.reportPanic(p)
+			reason := reply.ErrInternal
 			if s.loop.runner != nil && s.loop.runner.RolledBack() {
-				why = saga.ErrRolledBack
+				reason = saga.ErrRolledBack
 			}
 			s.conn.W.Buf = s.conn.W.Buf[:body]
-			s.conn.W.Error(why)
+			s.conn.W.Error(reason)
 			done = true
 		}
 	}()
-	if c := &s.called; c.note == nil && s.net.Called != nil {
-		c.note = func(calls []saga.ScriptCall) { c.topic, c.list = s.net.Called(c.list, calls) }
+	if c := &s.scriptCalls; c.record == nil && s.net.EncodeScriptCalls != nil {
+		c.record = func(calls []saga.ScriptCall) { c.topic, c.list = s.net.EncodeScriptCalls(c.list, calls) }
 	}
-	rules := saga.Policy{Admit: s.net.Gate, OnScriptCalls: s.called.note}
+	rules := saga.Policy{Admit: s.net.CheckCommand, OnScriptCalls: s.scriptCalls.record}
 	if r.User != nil {
 		if rules.User = s.net.User(string(r.User)); rules.User == nil {
 			return false

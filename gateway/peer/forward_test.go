@@ -100,7 +100,7 @@ func TestNothingOvertakesWhatWasRefused(t *testing.T) {
 	// Shard 2 is this node's, but under an epoch that it does not know yet.
 	later := changed(d, func(d *directory.Topology) { d.Assignments[2].Epoch = 9 })
 	r := admitted(t, n, d, 2, 1)
-	counted := func(turn uint64) *wire.Request { return n.request(9, "RPUSH", key(2, 1), fmt.Sprint(turn)) }
+	counted := func(seq uint64) *wire.Request { return n.request(9, "RPUSH", key(2, 1), fmt.Sprint(seq)) }
 	r.command(1, 0, counted(0))
 	first := r.frame()
 	n.follow(later, 1)
@@ -109,7 +109,7 @@ func TestNothingOvertakesWhatWasRefused(t *testing.T) {
 	r.command(4, 1, counted(1))
 	r.command(5, 1, counted(2))
 	for i, want := range []struct {
-		kind    kind
+		kind    frameKind
 		content string
 	}{{kindRefused, ""}, {kindRefused, ""}, {kindReply, "+OK\r\n"}, {kindReply, ":1\r\n"}, {kindReply, ":2\r\n"}} {
 		f := first
@@ -119,8 +119,8 @@ func TestNothingOvertakesWhatWasRefused(t *testing.T) {
 		if f.kind != want.kind || f.id != uint64(i+1) || want.kind == kindReply && string(f.content) != want.content {
 			t.Errorf("answer %d: kind %d, identity %d, %q", i+1, f.kind, f.id, f.content)
 		}
-		if turn, request, ok := takeUint(f.content, true); f.kind == kindRefused && (!ok || turn != 0 || string(request) != string(wire.AppendRequest(nil, counted(0)))) {
-			t.Errorf("answer %d returns %q of turn %d", i+1, request, turn)
+		if seq, request, ok := readUvarint(f.content, true); f.kind == kindRefused && (!ok || seq != 0 || string(request) != string(wire.AppendRequest(nil, counted(0)))) {
+			t.Errorf("answer %d returns %q of turn %d", i+1, request, seq)
 		}
 	}
 }
@@ -203,7 +203,7 @@ func newPuppet(t testing.TB) *puppet {
 				c.Close()
 				continue
 			}
-			if _, err := c.Write(welcome(nil, nil)); err != nil {
+			if _, err := c.Write(appendWelcome(nil, nil)); err != nil {
 				c.Close()
 				continue
 			}
@@ -259,7 +259,7 @@ func TestStreamBreaks(t *testing.T) {
 		var ids []uint64
 		for range count {
 			f := r.frame()
-			if _, request, ok := takeUint(f.content, true); f.kind != kindRequest || !ok ||
+			if _, request, ok := readUvarint(f.content, true); f.kind != kindRequest || !ok ||
 				string(request) != string(wire.AppendRequest(nil, n.request(5, "GET", key(1, 1)))) {
 				t.Fatalf("kind %d, %q", f.kind, f.content)
 			}
@@ -294,17 +294,17 @@ func TestTurns(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, r, _ := withPuppet(t, options{portable: portable})
 		a := newAsking(t)
-		ask := func(ticket uint64) (id, turn uint64) {
+		ask := func(ticket uint64) (id, seq uint64) {
 			t.Helper()
 			if !n.forward(2, a, ticket, n.request(5, "GET", key(1, 1))) {
 				t.Fatal("not sent")
 			}
 			f := r.frame()
-			turn, _, _ = takeUint(f.content, true)
-			return f.id, turn
+			seq, _, _ = readUvarint(f.content, true)
+			return f.id, seq
 		}
-		refuse := func(id, turn uint64) {
-			r.send(encode(kindRefused, id, append(binary.AppendUvarint(nil, turn), "request"...)))
+		refuse := func(id, seq uint64) {
+			r.send(encode(kindRefused, id, append(binary.AppendUvarint(nil, seq), "request"...)))
 			if o := a.next(); o.what != "refused" || o.content != "request" {
 				t.Fatal(o)
 			}
@@ -337,7 +337,7 @@ func TestBadAnswers(t *testing.T) {
 		"a request":                encode(kindRequest, 1, []byte{0}),
 		"an order":                 encode(kindSagaRequest, 1, []byte{0}),
 		"a hello":                  encode(kindHello, 1, nil),
-		"a second welcome":         welcome(nil, nil),
+		"a second welcome":         appendWelcome(nil, nil),
 		"an answer that is cut":    encode(kindSagaResponse, 0, ran[:len(ran)-1]),
 		"garbage":                  []byte("what is this, and what am I to do with it?"),
 		"zeros":                    make([]byte, 16),
@@ -403,7 +403,7 @@ func TestBackpressure(t *testing.T) {
 			return true
 		})
 		// What the sockets' buffers hold comes on top: a few megabytes.
-		if sent < softStream>>20 || sent > softStream>>20+64 {
+		if sent < softUnsentLimit>>20 || sent > softUnsentLimit>>20+64 {
 			t.Errorf("%d MB were taken", sent)
 		}
 		if o := n.do(3, "GET", "x"); o.what != "not sent" {

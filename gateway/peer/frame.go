@@ -6,11 +6,11 @@ import (
 )
 
 // kind says what a frame is.
-type kind byte
+type frameKind byte
 
 const (
-	kindHello   kind = iota + 1
-	kindWelcome      // to hello
+	kindHello   frameKind = iota + 1
+	kindWelcome           // to hello
 
 	// From the node that has dialled.
 	kindRequest      // a command on one key
@@ -18,21 +18,21 @@ const (
 	kindSagaResponse // to a coordinator; also the other way, see engine.Order.Sink
 	kindRemoveWaiter // a waiter that waits no more
 	kindUnwatch      // a watch that is over
-	kindTell         // a message on a topic
-	kindAsk          // a question on a topic
+	kindMessage      // a message on a topic
+	kindQuery        // a question on a topic
 
 	// From the other one.
-	kindReply   // to a request, in RESP
-	kindRefused // of a request, with the request itself: nothing was done
-	kindTold    // to a question
+	kindReply         // to a request, in RESP
+	kindRefused       // of a request, with the request itself: nothing was done
+	kindQueryResponse // to a question
 
 	kindCall // from the node that has dialled: a command on several keys, see Loop.Call
 
-	kindLog // a hello for a link on which only this node's log goes, see DialLog
+	kindReplicationHello // a hello for a link on which only this node's log goes, see DialLog
 
-	kindTally // from the node that has dialled: a question for its engine.TallyView
+	kindKeyCounts // from the node that has dialled: a question for its engine.TallyView
 
-	kindRider // from the other one, see Riders
+	kindPiggyback // from the other one, see Riders
 
 	kindDeferred // from the other one: like kindRefused, but because the request's burst has used up its window
 
@@ -46,8 +46,8 @@ const (
 const (
 	lengthBytes = 4
 	maxVarint   = binary.MaxVarintLen64
-	maxHead     = lengthBytes + 1 + maxVarint
-	leastFrame  = 2
+	maxHeader   = lengthBytes + 1 + maxVarint
+	minFrame    = 2
 	// MaxFrame bounds a frame. Anything larger is sent in parts. Memory follows what
 	// arrives, not what is announced.
 	MaxFrame = 1 << 30
@@ -61,41 +61,41 @@ var (
 )
 
 // begin appends the head of a frame; finish gives it its length.
-func begin(dst []byte, k kind, id uint64) (out []byte, start int) {
+func beginFrame(dst []byte, k frameKind, id uint64) (out []byte, start int) {
 	start = len(dst)
 	dst = append(dst, 0, 0, 0, 0, byte(k))
 	return binary.AppendUvarint(dst, id), start
 }
 
-func finish(dst []byte, start int) {
+func finishFrame(dst []byte, start int) {
 	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start-lengthBytes))
 }
 
 // frame is one that was parsed. content names memory of the input.
 type frame struct {
-	kind    kind
+	kind    frameKind
 	id      uint64
 	content []byte
 }
 
 // next takes a frame from the front of in, n bytes long; n is 0 if it is not whole.
-func next(in []byte, most int) (f frame, n int, err error) {
+func parseFrame(in []byte, limit int) (f frame, n int, err error) {
 	if len(in) < lengthBytes {
 		return frame{}, 0, nil
 	}
 	size := int(binary.LittleEndian.Uint32(in))
 	switch {
-	case size < leastFrame:
+	case size < minFrame:
 		return frame{}, 0, errFrame
-	case size > most:
+	case size > limit:
 		return frame{}, 0, errTooLarge
 	case len(in) < lengthBytes+size:
 		return frame{}, 0, nil
 	}
 	body := in[lengthBytes : lengthBytes+size]
 	id, used := binary.Uvarint(body[1:])
-	if used <= 0 || body[0] == 0 || kind(body[0]) >= kindEnd {
+	if used <= 0 || body[0] == 0 || frameKind(body[0]) >= kindEnd {
 		return frame{}, 0, errFrame
 	}
-	return frame{kind(body[0]), id, body[1+used:]}, lengthBytes + size, nil
+	return frame{frameKind(body[0]), id, body[1+used:]}, lengthBytes + size, nil
 }

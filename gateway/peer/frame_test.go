@@ -15,22 +15,22 @@ func TestFramesComeBack(t *testing.T) {
 		var want []frame
 		for range rapid.IntRange(1, 5).Draw(t, "frames") {
 			f := frame{
-				kind(rapid.IntRange(int(kindHello), int(kindEnd)-1).Draw(t, "kind")), rapid.Uint64().Draw(t, "id"),
+				frameKind(rapid.IntRange(int(kindHello), int(kindEnd)-1).Draw(t, "kind")), rapid.Uint64().Draw(t, "id"),
 				rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "content"),
 			}
-			out, start := begin(stream, f.kind, f.id)
+			out, start := beginFrame(stream, f.kind, f.id)
 			stream = append(out, f.content...)
-			finish(stream, start)
+			finishFrame(stream, start)
 			want = append(want, f)
 		}
 		rest := stream
 		for _, w := range want {
 			for cut := range len(encode(w.kind, w.id, w.content)) {
-				if _, n, err := next(rest[:cut], MaxFrame); n != 0 || err != nil {
+				if _, n, err := parseFrame(rest[:cut], MaxFrame); n != 0 || err != nil {
 					t.Fatalf("%d bytes of %x: took %d, %v", cut, rest, n, err)
 				}
 			}
-			f, n, err := next(rest, MaxFrame)
+			f, n, err := parseFrame(rest, MaxFrame)
 			if err != nil || f.kind != w.kind || f.id != w.id || string(f.content) != string(w.content) {
 				t.Fatalf("got %v, %d, %v; want %v", f, n, err, w)
 			}
@@ -44,7 +44,7 @@ func TestFramesComeBack(t *testing.T) {
 
 func TestMalformedFrames(t *testing.T) {
 	long := append([]byte{0, 0, 0, 0, byte(kindReply)}, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1)
-	finish(long, 0)
+	finishFrame(long, 0)
 	for name, c := range map[string]struct {
 		in   []byte
 		most int
@@ -63,7 +63,7 @@ func TestMalformedFrames(t *testing.T) {
 		"as long as it may be":  {encode(kindReply, 1, make([]byte, 98)), 100, nil},
 		"announced, not there":  {binary.LittleEndian.AppendUint32(nil, MaxFrame), MaxFrame, nil},
 	} {
-		if _, _, err := next(c.in, c.most); !errors.Is(err, c.want) {
+		if _, _, err := parseFrame(c.in, c.most); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
@@ -73,14 +73,14 @@ func FuzzNext(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(encode(kindRequest, 300, []byte("content")))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		f, n, err := next(in, MaxFrame)
+		f, n, err := parseFrame(in, MaxFrame)
 		if err != nil || n == 0 {
 			return
 		}
 		if n > len(in) || len(f.content) > n {
 			t.Fatalf("took %d of %d bytes", n, len(in))
 		}
-		again, m, err := next(encode(f.kind, f.id, f.content), MaxFrame)
+		again, m, err := parseFrame(encode(f.kind, f.id, f.content), MaxFrame)
 		if err != nil || m == 0 || again.kind != f.kind || again.id != f.id || string(again.content) != string(f.content) {
 			t.Fatalf("%v comes back as %v, %v", f, again, err)
 		}

@@ -13,7 +13,7 @@ import (
 
 // protocol is the newest version of the streams that this node speaks, and leastProtocol
 // the oldest. Two nodes speak the newest that both know.
-const protocol, leastProtocol = 1, 1
+const protocolVersion, minProtocolVersion = 1, 1
 
 // helloPatience is how long the two sides may take over their first words.
 const handshakeTimeout = 2 * time.Second
@@ -27,50 +27,50 @@ type hello struct {
 	number      directory.MemberNumber
 	incarnation uint64
 	to          directory.MemberNumber
-	least       uint64 // the oldest version of the streams that it speaks
+	minVersion  uint64 // the oldest version of the streams that it speaks
 	// process is the incarnation of to that is meant: the next one knows nothing of what this
 	// one has promised, and must not be asked for it.
 	toIncarnation uint64
 }
 
-func (h *hello) append(dst []byte, k kind) []byte {
-	dst, start := begin(dst, k, protocol)
-	dst = appendText(appendText(dst, h.clusterID), h.id)
-	for _, v := range []uint64{uint64(h.number), h.incarnation, uint64(h.to), h.least, h.toIncarnation} {
+func (h *hello) append(dst []byte, k frameKind) []byte {
+	dst, start := beginFrame(dst, k, protocolVersion)
+	dst = appendString(appendString(dst, h.clusterID), h.id)
+	for _, v := range []uint64{uint64(h.number), h.incarnation, uint64(h.to), h.minVersion, h.toIncarnation} {
 		dst = binary.AppendUvarint(dst, v)
 	}
-	finish(dst, start)
+	finishFrame(dst, start)
 	return dst
 }
 
-func appendText(dst []byte, s string) []byte {
+func appendString(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
 func parseHello(f *frame) (*hello, error) {
-	if f.kind != kindHello && f.kind != kindLog {
+	if f.kind != kindHello && f.kind != kindReplicationHello {
 		return nil, errFrame
 	}
 	h := &hello{}
 	b, ok := f.content, true
-	h.clusterID, b, ok = takeText(b, ok)
-	h.id, b, ok = takeText(b, ok)
+	h.clusterID, b, ok = readString(b, ok)
+	h.id, b, ok = readString(b, ok)
 	var v [5]uint64
 	for i := range v {
-		v[i], b, ok = takeUint(b, ok)
+		v[i], b, ok = readUvarint(b, ok)
 	}
-	h.number, h.incarnation, h.to, h.least, h.toIncarnation = directory.MemberNumber(v[0]), v[1], directory.MemberNumber(v[2]), v[3], v[4]
+	h.number, h.incarnation, h.to, h.minVersion, h.toIncarnation = directory.MemberNumber(v[0]), v[1], directory.MemberNumber(v[2]), v[3], v[4]
 	if !ok || v[0] > directory.MaxMembers || v[2] > directory.MaxMembers {
 		return nil, errFrame
 	}
-	if f.id < leastProtocol || h.least > protocol {
+	if f.id < minProtocolVersion || h.minVersion > protocolVersion {
 		return nil, fmt.Errorf("it speaks the versions %d to %d of the streams, this node %d to %d: their versions of troupe are too far apart",
-			h.least, f.id, leastProtocol, protocol)
+			h.minVersion, f.id, minProtocolVersion, protocolVersion)
 	}
 	return h, nil
 }
 
-func takeUint(b []byte, ok bool) (uint64, []byte, bool) {
+func readUvarint(b []byte, ok bool) (uint64, []byte, bool) {
 	v, n := binary.Uvarint(b)
 	if !ok || n <= 0 {
 		return 0, nil, false
@@ -78,8 +78,8 @@ func takeUint(b []byte, ok bool) (uint64, []byte, bool) {
 	return v, b[n:], true
 }
 
-func takeText(b []byte, ok bool) (string, []byte, bool) {
-	n, b, ok := takeUint(b, ok)
+func readString(b []byte, ok bool) (string, []byte, bool) {
+	n, b, ok := readUvarint(b, ok)
 	if !ok || n > uint64(len(b)) {
 		return "", nil, false
 	}
@@ -87,14 +87,14 @@ func takeText(b []byte, ok bool) (string, []byte, bool) {
 }
 
 // errEarly is for peers that are faster than this node, which is only becoming a member.
-var errEarly = errors.New("this node is in no cluster yet")
+var errNotMember = errors.New("this node is in no cluster yet")
 
 // admit tells why the node of h gets no stream here.
-func (n *Net) admit(h *hello) error {
+func (n *Network) checkHello(h *hello) error {
 	d := n.env.Topology.Load()
 	me := d.LocalMember()
 	if d.ClusterID == "" || me == nil {
-		return errEarly
+		return errNotMember
 	}
 	if h.clusterID != d.ClusterID {
 		return fmt.Errorf("it belongs to the cluster %s, this node to %s (%s)", h.clusterID, d.ClusterID, d.ClusterName)
@@ -116,17 +116,17 @@ func (n *Net) admit(h *hello) error {
 }
 
 // welcome answers a hello: with nothing, or why not.
-func welcome(dst []byte, why error) []byte {
-	dst, start := begin(dst, kindWelcome, protocol)
-	if why != nil {
-		dst = append(dst, why.Error()...)
+func appendWelcome(dst []byte, reason error) []byte {
+	dst, start := beginFrame(dst, kindWelcome, protocolVersion)
+	if reason != nil {
+		dst = append(dst, reason.Error()...)
 	}
-	finish(dst, start)
+	finishFrame(dst, start)
 	return dst
 }
 
 // greet speaks first on a connection that was dialled.
-func greet(c net.Conn, k kind, h *hello) error {
+func sendHello(c net.Conn, k frameKind, h *hello) error {
 	if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func greet(c net.Conn, k kind, h *hello) error {
 	if _, err := io.ReadFull(c, body); err != nil {
 		return err
 	}
-	f, _, err := next(append(head[:], body...), maxHello)
+	f, _, err := parseFrame(append(head[:], body...), maxHello)
 	if err == nil && f.kind != kindWelcome {
 		err = errFrame
 	}

@@ -15,9 +15,9 @@ import (
 )
 
 func TestHelloComesBack(t *testing.T) {
-	h := &hello{clusterID, "some node", 7, 1 << 60, directory.MaxMembers, leastProtocol, 1 << 61}
+	h := &hello{clusterID, "some node", 7, 1 << 60, directory.MaxMembers, minProtocolVersion, 1 << 61}
 	b := h.append(nil, kindHello)
-	f, n, err := next(b, maxHello)
+	f, n, err := parseFrame(b, maxHello)
 	if err != nil || n != len(b) {
 		t.Fatal(n, err)
 	}
@@ -25,12 +25,12 @@ func TestHelloComesBack(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for i := range f.content {
-		if _, err := parseHello(&frame{kindHello, protocol, f.content[:i]}); !errors.Is(err, errFrame) {
+		if _, err := parseHello(&frame{kindHello, protocolVersion, f.content[:i]}); !errors.Is(err, errFrame) {
 			t.Errorf("cut to %d bytes: %v", i, err)
 		}
 	}
 	h.number = directory.MaxMembers + 1
-	f, _, _ = next(h.append(nil, kindHello), maxHello)
+	f, _, _ = parseFrame(h.append(nil, kindHello), maxHello)
 	if _, err := parseHello(&f); !errors.Is(err, errFrame) {
 		t.Error("a number that none has: ", err)
 	}
@@ -53,13 +53,13 @@ func TestHelloIsRefused(t *testing.T) {
 		"an earlier process":         {func(h *hello) { h.incarnation-- }, "another process"},
 		"meant for another":          {func(h *hello) { h.to = 2 }, "this one has the number 1"},
 		"meant for the last process": {func(h *hello) { h.toIncarnation-- }, "another process of this node"},
-		"much newer":                 {func(h *hello) { h.least = protocol + 1 }, "too far apart"},
+		"much newer":                 {func(h *hello) { h.minVersion = protocolVersion + 1 }, "too far apart"},
 	} {
 		before := n.net.Refused()
 		h := greeting(n, d, 2, 1)
 		c.change(h)
 		r := dial(t, n)
-		if err := greet(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "refused: ") || !strings.Contains(err.Error(), c.why) {
+		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "refused: ") || !strings.Contains(err.Error(), c.why) {
 			t.Errorf("%s: %v, want %q", name, err, c.why)
 		}
 		r.closed()
@@ -74,7 +74,7 @@ func TestHelloIsRefused(t *testing.T) {
 func TestHelloNeedsTheSecret(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
-	for _, k := range []kind{kindHello, kindLog} {
+	for _, k := range []frameKind{kindHello, kindReplicationHello} {
 		r := dialUnauthenticated(t, n)
 		r.send(greeting(n, d, 2, 1).append(nil, k))
 		if response, _ := io.ReadAll(r.Conn); len(response) > 0 {
@@ -106,7 +106,7 @@ func unaffected(t *testing.T, nodes []*node) {
 func TestLaterVersionsAreWelcome(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	b := append(greeting(nodes[0], d, 2, 1).append(nil, kindHello), "news"...)
-	b[lengthBytes+1] = protocol + 1
+	b[lengthBytes+1] = protocolVersion + 1
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-lengthBytes))
 	r := dial(t, nodes[0])
 	r.send(b)
@@ -120,9 +120,9 @@ func TestLaterVersionsAreWelcome(t *testing.T) {
 func TestNobodyIsAdmittedByALoneNode(t *testing.T) {
 	n := start(t, options{})
 	for _, number := range []directory.MemberNumber{0, 1, 2} {
-		h := &hello{"", "", number, 0, 1, leastProtocol, 0}
+		h := &hello{"", "", number, 0, 1, minProtocolVersion, 0}
 		r := dial(t, n)
-		if err := greet(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "no cluster") {
+		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "no cluster") {
 			t.Errorf("number %d: %v", number, err)
 		}
 	}
@@ -147,8 +147,8 @@ func TestStrangers(t *testing.T) {
 			"zeros":           make([]byte, 64),
 			"announced long":  long,
 			"another frame":   encode(kindRequest, 1, make([]byte, 100)),
-			"an empty hello":  encode(kindHello, protocol, nil),
-			"a welcome":       welcome(nil, nil),
+			"an empty hello":  encode(kindHello, protocolVersion, nil),
+			"a welcome":       appendWelcome(nil, nil),
 			"two hellos":      append(bytes.Clone(whole), whole...),
 			"nothing further": append(bytes.Clone(whole), 0, 0, 0, 0),
 		} {
@@ -172,14 +172,14 @@ func TestGreetGivesUp(t *testing.T) {
 		close  bool
 		want   string
 	}{
-		"welcome":         {answer: welcome(nil, nil)},
-		"refused":         {answer: welcome(nil, errors.New("no")), want: "refused: no"},
+		"welcome":         {answer: appendWelcome(nil, nil)},
+		"refused":         {answer: appendWelcome(nil, errors.New("no")), want: "refused: no"},
 		"another frame":   {answer: encode(kindReply, 1, nil), want: "malformed"},
 		"garbage":         {answer: []byte("-ERR what is this?\r\n"), want: "too large"},
 		"zeros":           {answer: make([]byte, 8), want: "malformed"},
 		"announced long":  {answer: binary.LittleEndian.AppendUint32(nil, maxHello+1), want: "too large"},
 		"hangs up":        {close: true, want: "EOF"},
-		"hangs up midway": {answer: welcome(nil, nil)[:5], close: true, want: "EOF"},
+		"hangs up midway": {answer: appendWelcome(nil, nil)[:5], close: true, want: "EOF"},
 		"silence":         {want: "timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -198,7 +198,7 @@ func TestGreetGivesUp(t *testing.T) {
 				_, _ = io.Copy(io.Discard, far)
 			}()
 			began := time.Now()
-			err := greet(near, kindHello, h)
+			err := sendHello(near, kindHello, h)
 			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
@@ -231,7 +231,7 @@ func TestRefusalsAreLoggedSeldom(t *testing.T) {
 			lines++
 		}
 	}
-	if most := int(took/time.Second) + 2; lines == 0 || lines > most {
+	if limit := int(took/time.Second) + 2; lines == 0 || lines > limit {
 		t.Errorf("%d lines are logged in %v", lines, took)
 	}
 	unaffected(t, nodes)

@@ -35,13 +35,13 @@ func TestHostileFrames(t *testing.T) {
 		Work: []engine.Work{{Epoch: 5, Steps: []engine.SagaStep{{Cmd: get.Cmd, Key: 1, Args: [][]byte{nil, []byte(key(0, 1))}}}}},
 	}
 	abort := &engine.SagaRequest{Kind: engine.RequestAbort, Saga: order.Saga, Attempt: 1}
-	gone := leaving{shard: 0, saga: 5, key: []byte(key(0, 1))}
+	gone := keyRemoval{shard: 0, saga: 5, key: []byte(key(0, 1))}
 	request := func(r *wire.Request) []byte { return append([]byte{0}, wire.AppendRequest(nil, r)...) }
 	frames := [][]byte{
 		encode(kindRequest, 1, request(get)), encode(kindRequest, 2, request(set)),
 		encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, order)), encode(kindSagaRequest, 0, wire.AppendSagaRequest(nil, abort)),
 		encode(kindRemoveWaiter, 0, gone.append(nil)), encode(kindUnwatch, 0, gone.append(nil)),
-		encode(kindTell, 1<<laneBits, []byte{'x'}), encode(kindAsk, 1, []byte{'x'}),
+		encode(kindMessage, 1<<laneBits, []byte{'x'}), encode(kindQuery, 1, []byte{'x'}),
 		encode(kindSagaResponse, 0, wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseAborted, Saga: 9, Attempt: 1})),
 	}
 	whole := slices.Concat(frames...)
@@ -92,7 +92,7 @@ func TestMisplacedOrders(t *testing.T) {
 		return run(engine.Work{Locks: []engine.Lock{l}})
 	}
 	waiter := &engine.Waiter{Saga: 7}
-	far := leaving{shard: 0, saga: 5, key: elsewhere}
+	far := keyRemoval{shard: 0, saga: 5, key: elsewhere}
 	for name, c := range map[string]struct {
 		in   []byte
 		good bool
@@ -108,10 +108,10 @@ func TestMisplacedOrders(t *testing.T) {
 		"a shard that is none":      {run(engine.Work{Shard: shards}), false},
 		"a waiter gone elsewhere":   {encode(kindRemoveWaiter, 0, far.append(nil)), false},
 		"a watch gone elsewhere":    {encode(kindUnwatch, 0, far.append(nil)), false},
-		"an unknown topic":          {encode(kindTell, 1<<laneBits, []byte{'?'}), false},
-		"no topic":                  {encode(kindAsk, 1, nil), false},
+		"an unknown topic":          {encode(kindMessage, 1<<laneBits, []byte{'?'}), false},
+		"no topic":                  {encode(kindQuery, 1, nil), false},
 		"a reply":                   {encode(kindReply, 1, []byte("+OK\r\n")), false},
-		"a welcome":                 {welcome(nil, nil), false},
+		"a welcome":                 {appendWelcome(nil, nil), false},
 	} {
 		before := n.net.Refused()
 		hostile(t, n, d, append(c.in, encode(kindRequest, 1, append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", key(0, 3)))...))...))
@@ -180,14 +180,14 @@ func TestHalfClosedPeer(t *testing.T) {
 
 // The list of words of a large command is not kept, nor what the words of any name.
 func TestWordsAreNotKept(t *testing.T) {
-	s := &serving{}
+	s := &inboundConn{}
 	s.request.Args = make([][]byte, maxRetainedArgs+1)
-	s.rest()
+	s.finishInput()
 	if s.request.Args != nil {
 		t.Error("a long list is kept")
 	}
 	s.request.Args = append(make([][]byte, 0, maxRetainedArgs), []byte("large"))[:0]
-	s.rest()
+	s.finishInput()
 	if s.request.Args == nil || s.request.Args[:1][0] != nil {
 		t.Error("a short list is not kept empty")
 	}

@@ -14,12 +14,12 @@ type largeFrame struct {
 }
 
 // lift starts to read a large frame, if rest, the unfinished frame that the input ends with, is one.
-func (l *largeFrame) lift(c *netloop.Conn, rest []byte, most int) (consumed int) {
+func (l *largeFrame) start(c *netloop.Conn, rest []byte, limit int) (consumed int) {
 	if len(rest) < lengthBytes {
 		return 0
 	}
 	size := int(binary.LittleEndian.Uint32(rest))
-	if size > most || size < data.MinExtentSize {
+	if size > limit || size < data.MinExtentSize {
 		return 0
 	}
 	l.Begin(c, rest, lengthBytes+size, nil)
@@ -27,21 +27,21 @@ func (l *largeFrame) lift(c *netloop.Conn, rest []byte, most int) (consumed int)
 }
 
 // take gives f the large frame, if it has arrived completely.
-func (l *largeFrame) take(c *netloop.Conn, f func(*frame) error) error {
-	if !l.Whole(c) {
+func (l *largeFrame) deliver(c *netloop.Conn, f func(*frame) error) error {
+	if !l.Complete(c) {
 		return nil
 	}
 	e, all := l.Take()
 	l.extent = e
-	defer l.end()
-	whole, _, err := next(all, MaxFrame)
+	defer l.release()
+	whole, _, err := parseFrame(all, MaxFrame)
 	if err != nil {
 		return err
 	}
 	return f(&whole)
 }
 
-func (l *largeFrame) end() {
+func (l *largeFrame) release() {
 	l.extent.Withdraw()
 	l.extent = nil
 }

@@ -9,7 +9,7 @@ import (
 // A value that is a small part of a frame must not keep the whole frame in memory.
 func TestOnlyWordsThatFillTheFrameAreOffered(t *testing.T) {
 	l := largeFrame{extent: data.NewExtent(10 * data.MinExtentSize)}
-	defer l.end()
+	defer l.release()
 	room := l.extent.Bytes()
 	small, large := room[:data.MinExtentSize], room[data.MinExtentSize:]
 	if l.offer([][]byte{small, large}); data.Offered(small) || !data.Offered(large) {

@@ -9,10 +9,10 @@ import (
 
 // flood forwards a request again and again to a peer that does not answer, from turns
 // of so many, until it is refused; most is when to give up.
-func flood(n *node, a *asking, r *wire.Request, turn, most int) (sent int, refused bool) {
-	for !refused && sent < most {
+func flood(n *node, a *asking, r *wire.Request, seq, limit int) (sent int, refused bool) {
+	for !refused && sent < limit {
 		n.on(func() {
-			for range turn {
+			for range seq {
 				if refused = !n.loop.Forward(2, r, n.conn, a, 0); refused {
 					return
 				}
@@ -35,8 +35,8 @@ func TestTooManyRequests(t *testing.T) {
 				}
 			}
 		}()
-		sent, refused := flood(n, a, n.request(5, "GET", key(1, 1)), 1000, 2*maxAsked)
-		if !refused || sent != maxAsked {
+		sent, refused := flood(n, a, n.request(5, "GET", key(1, 1)), 1000, 2*maxInFlight)
+		if !refused || sent != maxInFlight {
 			t.Errorf("%d requests are under way", sent)
 		}
 		r.Close()
@@ -56,11 +56,11 @@ func TestTooManyBytes(t *testing.T) {
 			value = 64 << 10
 			// sockets is more than the system's buffers of a connection hold.
 			sockets = 16 << 20
-			limit   = softStream + sockets
+			limit   = softUnsentLimit + sockets
 		)
 		set := n.request(5, "SET", key(1, 1), strings.Repeat("x", value))
 		sent, refused := flood(n, newAsking(t), set, 10, 4*limit/value)
-		if !refused || sent < softStream/value || sent*value > limit {
+		if !refused || sent < softUnsentLimit/value || sent*value > limit {
 			t.Errorf("%d bytes wait", sent*value)
 		}
 	})
@@ -72,7 +72,7 @@ func TestTooManyMessages(t *testing.T) {
 		n, _, _, _ := withPuppet(t, options{portable: portable})
 		const sockets = 16 << 20
 		message, sent := make([]byte, 1<<20), 0
-		for ; sent < 2*maxPosted && n.net.Tell(2, 0, message); sent += len(message) {
+		for ; sent < 2*maxPosted && n.net.Send(2, 0, message); sent += len(message) {
 			n.on(func() {})
 		}
 		if sent < maxPosted-len(message) || sent > maxPosted+sockets {

@@ -12,12 +12,12 @@ type Link struct {
 }
 
 // Links returns the streams of this node, in the order of peers.
-func (n *Net) Links() (links []Link) {
+func (n *Network) Links() (links []Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for number := range directory.MemberNumber(directory.MaxMembers + 1) {
-		list := n.ready[number].Load()
-		if d := n.dialled[number]; d != nil && (list == nil || len(*list) == 0) {
+		list := n.conns[number].Load()
+		if d := n.dialers[number]; d != nil && (list == nil || len(*list) == 0) {
 			links = append(links, Link{Peer: number})
 		}
 		if list == nil {

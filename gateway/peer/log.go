@@ -12,39 +12,39 @@ import (
 // The links on which a node's log goes to those who keep copies of it begin as streams do. Then they belong to
 // goroutines that run no commands, so that records are taken however long a command runs.
 
-var errNoLog = errors.New("this node keeps no copies")
+var errNoReplication = errors.New("this node keeps no copies")
 
 // DialLog opens a link for this node's log to a member.
-func DialLog(ctx context.Context, n *Net, m *directory.Member) (net.Conn, error) {
-	c, err := greeted(ctx, n, m, kindLog)
+func DialReplica(ctx context.Context, n *Network, m *directory.Member) (net.Conn, error) {
+	c, err := dialAndHandshake(ctx, n, m, kindReplicationHello)
 	if err != nil {
 		return nil, err
 	}
-	return n.plain(c)
+	return n.unwrapTLS(c)
 }
 
 // giveAway gives the connection to whoever keeps the copy of its node's log.
-func (s *serving) giveAway(h *hello) error {
-	if s.net.Log == nil {
-		s.conn.W.Buf = welcome(s.conn.W.Buf, errNoLog)
-		return errNoLog
+func (s *inboundConn) detachForReplication(h *hello) error {
+	if s.net.AcceptReplication == nil {
+		s.conn.W.Buf = appendWelcome(s.conn.W.Buf, errNoReplication)
+		return errNoReplication
 	}
 	from := *s.net.env.Topology.Load().ByID(h.id)
 	c, err := s.conn.Detach()
 	if err == nil {
-		c, err = s.net.plain(c)
+		c, err = s.net.unwrapTLS(c)
 	}
 	if err != nil {
 		return err
 	}
-	s.net.done.Go(func() {
+	s.net.wg.Go(func() {
 		_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // if it cannot be set, the write fails too
-		if _, err := c.Write(welcome(nil, nil)); err != nil {
+		if _, err := c.Write(appendWelcome(nil, nil)); err != nil {
 			c.Close()
 			return
 		}
 		_ = c.SetDeadline(time.Time{})
-		s.net.Log(&from, c)
+		s.net.AcceptReplication(&from, c)
 	})
 	return nil
 }

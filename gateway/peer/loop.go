@@ -10,7 +10,7 @@ import (
 
 // Asker gets the outcome of a request. Its methods are called on the loop that has forwarded the request,
 // with the ticket that it gave. Bytes are valid during the call.
-type Asker interface {
+type ReplyHandler interface {
 	// Replied: the command has run.
 	Replied(ticket uint64, reply []byte)
 	// Refused: the command has not run, as its shard is not on that node. request is what was sent, for
@@ -26,16 +26,16 @@ type Asker interface {
 
 // Loop is the streams of one event loop. It belongs to the loop's goroutine.
 type Loop struct {
-	net   *Net
+	net   *Network
 	conns map[directory.MemberNumber]*outboundConn
 	dirty []*outboundConn // those with frames to be sent
 	// dirtyOld is dirty's memory of the last turn, for the next one.
-	dirtyOld []*outboundConn
-	emit     []Emitter
-	pins     map[*outboundConn]*pin // of requests over streams of other loops
+	dirtySpare []*outboundConn
+	emitters   []Emitter
+	pins       map[*outboundConn]*generationPin // of requests over streams of other loops
 
-	lane uint64 // of its messages, 0: it has none of its own
-	ways map[directory.MemberNumber]*way
+	lane   uint64 // of its messages, 0: it has none of its own
+	routes map[directory.MemberNumber]*messageRoute
 
 	response engine.SagaResponse // memory for the answers that arrive
 	runner   *saga.Runner        // runs calls of other nodes, nil: there was none yet
@@ -45,7 +45,7 @@ type Loop struct {
 type Emitter interface{ Emit() }
 
 // NewLoop returns the streams of a new event loop, or of a connection that has a goroutine of its own.
-func (n *Net) NewLoop() *Loop {
+func (n *Network) NewLoop() *Loop {
 	l := newLoop(n)
 	if lane := n.messages.loops.Add(1); lane < 1<<laneBits {
 		l.lane = lane
@@ -60,57 +60,57 @@ func (l *Loop) connTo(to directory.MemberNumber) *outboundConn {
 		return s
 	}
 	if l.net.shared {
-		return l.net.any(to, 0)
+		return l.net.pickConn(to, 0)
 	}
 	return nil
 }
 
 // Forward sends a request to the node that has its shard. conn is the connection that waits for the reply.
 // It is false if nothing was sent, as there is no stream or the peer is too slow.
-func (l *Loop) Forward(to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
-	return l.sendRequest(kindRequest, to, r, conn, asker, ticket)
+func (l *Loop) Forward(to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, handler ReplyHandler, ticket uint64) bool {
+	return l.sendRequest(kindRequest, to, r, conn, handler, ticket)
 }
 
 // Call is Forward for a command on several keys that are all on that node. The node also refuses it if it
 // cannot run it at once.
-func (l *Loop) Call(to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
-	return l.sendRequest(kindCall, to, r, conn, asker, ticket)
+func (l *Loop) Call(to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, handler ReplyHandler, ticket uint64) bool {
+	return l.sendRequest(kindCall, to, r, conn, handler, ticket)
 }
 
-func (l *Loop) sendRequest(k kind, to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, asker Asker, ticket uint64) bool {
+func (l *Loop) sendRequest(k frameKind, to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, handler ReplyHandler, ticket uint64) bool {
 	s := l.connTo(to)
 	switch {
 	case s == nil:
 		return false
 	case s.loop != l:
-		return l.leave(s, message{kind: k, content: wire.AppendRequest(nil, r), ticket: ticket}, foreign{conn: conn, asker: asker})
+		return l.postRequest(s, postedFrame{kind: k, content: wire.AppendRequest(nil, r), ticket: ticket}, crossLoopHandler{conn: conn, handler: handler})
 	case s.full():
 		return false
 	}
-	out, start := s.beginRequest(k, asker, ticket, s.generation.Load())
-	s.out = seal(wire.AppendRequest(out, r), start)
+	out, start := s.beginRequest(k, handler, ticket, s.generation.Load())
+	s.out = finishOrSplit(wire.AppendRequest(out, r), start)
 	s.markDirty()
 	return true
 }
 
 // leave posts a request to the loop of its stream.
-func (l *Loop) leave(s *outboundConn, request message, asker foreign) bool {
-	if s.behind() {
+func (l *Loop) postRequest(s *outboundConn, request postedFrame, handler crossLoopHandler) bool {
+	if s.congested() {
 		return false
 	}
 	request.generation = s.generation.Load()
 	if l.net.shared {
 		p := l.pins[s]
 		if p == nil {
-			p = &pin{loop: l, conn: s, generation: request.generation}
+			p = &generationPin{loop: l, conn: s, generation: request.generation}
 			l.pins[s] = p
 		}
-		request.generation, asker.pin = p.generation, p
-		p.flying++
+		request.generation, handler.pin = p.generation, p
+		p.inFlight++
 	}
-	request.asker = asker
-	if !s.leave(request) {
-		asker.landed()
+	request.handler = handler
+	if !s.enqueue(request) {
+		handler.unpin()
 		return false
 	}
 	return true
@@ -119,71 +119,71 @@ func (l *Loop) leave(s *outboundConn, request message, asker foreign) bool {
 // pin is the generation of the requests that a loop of a single connection has in flight on a stream of
 // another loop. The stream learns of a refusal before the connection does. Requests that the connection
 // sends in between must have the old generation, or they would overtake the refused one.
-type pin struct {
+type generationPin struct {
 	loop       *Loop
 	conn       *outboundConn
 	generation uint64
-	flying     int
+	inFlight   int
 }
 
 // foreign is an asker on another loop than its stream's.
-type foreign struct {
-	conn  *netloop.Conn
-	asker Asker
-	pin   *pin // nil: none
+type crossLoopHandler struct {
+	conn    *netloop.Conn
+	handler ReplyHandler
+	pin     *generationPin // nil: none
 }
 
 // landed notes, on the asker's loop, that a request is not in flight any more.
-func (f foreign) landed() {
-	if p := f.pin; p != nil {
-		if p.flying--; p.flying == 0 {
+func (h crossLoopHandler) unpin() {
+	if p := h.pin; p != nil {
+		if p.inFlight--; p.inFlight == 0 {
 			delete(p.loop.pins, p.conn)
 		}
 	}
 }
 
 // tell calls the asker on its own loop.
-func (f foreign) tell(what func()) {
-	f.conn.Post(func() {
-		f.landed()
-		what()
+func (h crossLoopHandler) post(callback func()) {
+	h.conn.Post(func() {
+		h.unpin()
+		callback()
 	})
 }
 
-func (f foreign) Replied(ticket uint64, reply []byte) {
+func (h crossLoopHandler) Replied(ticket uint64, reply []byte) {
 	own := append([]byte(nil), reply...)
-	f.tell(func() { f.asker.Replied(ticket, own) })
+	h.post(func() { h.handler.Replied(ticket, own) })
 }
 
-func (f foreign) Refused(ticket uint64, request []byte) {
+func (h crossLoopHandler) Refused(ticket uint64, request []byte) {
 	own := append([]byte(nil), request...)
-	f.tell(func() { f.asker.Refused(ticket, own) })
+	h.post(func() { h.handler.Refused(ticket, own) })
 }
 
-func (f foreign) Deferred(ticket uint64, request []byte) {
+func (h crossLoopHandler) Deferred(ticket uint64, request []byte) {
 	own := append([]byte(nil), request...)
-	f.tell(func() { f.asker.Deferred(ticket, own) })
+	h.post(func() { h.handler.Deferred(ticket, own) })
 }
 
-func (f foreign) Unknown(ticket uint64, request []byte) {
+func (h crossLoopHandler) Unknown(ticket uint64, request []byte) {
 	own := append([]byte(nil), request...)
-	f.tell(func() { f.asker.Unknown(ticket, own) })
+	h.post(func() { h.handler.Unknown(ticket, own) })
 }
 
-func newLoop(n *Net) *Loop {
-	return &Loop{net: n, conns: map[directory.MemberNumber]*outboundConn{}, ways: map[directory.MemberNumber]*way{}, pins: map[*outboundConn]*pin{}}
+func newLoop(n *Network) *Loop {
+	return &Loop{net: n, conns: map[directory.MemberNumber]*outboundConn{}, routes: map[directory.MemberNumber]*messageRoute{}, pins: map[*outboundConn]*generationPin{}}
 }
 
 // EmitLater makes the loop call e at the end of this turn.
-func (l *Loop) EmitLater(e Emitter) { l.emit = append(l.emit, e) }
+func (l *Loop) EmitLater(e Emitter) { l.emitters = append(l.emitters, e) }
 
 // Emit calls those who have asked for it by EmitLater, and tells whether Turn has something to send.
 func (l *Loop) Emit() (sends bool) {
-	for i := 0; i < len(l.emit); i++ { // which may add to it
-		l.emit[i].Emit()
+	for i := 0; i < len(l.emitters); i++ { // which may add to it
+		l.emitters[i].Emit()
 	}
-	clear(l.emit)
-	l.emit = l.emit[:0]
+	clear(l.emitters)
+	l.emitters = l.emitters[:0]
 	return len(l.dirty) > 0
 }
 
@@ -191,23 +191,23 @@ func (l *Loop) Emit() (sends bool) {
 func (l *Loop) EndIteration() {
 	for {
 		l.Emit()
-		l.send()
-		if len(l.emit) == 0 { // else a stream has broken, and its askers have output
+		l.flushDirty()
+		if len(l.emitters) == 0 { // else a stream has broken, and its askers have output
 			return
 		}
 	}
 }
 
-func (l *Loop) send() {
+func (l *Loop) flushDirty() {
 	list := l.dirty
-	l.dirty = l.dirtyOld[:0]
+	l.dirty = l.dirtySpare[:0]
 	for _, s := range list {
 		s.dirty = false
-		if s.send() {
+		if s.flush() {
 			s.compact()
 			s.markDirty() // there will be a turn when its socket takes more
 		}
 	}
 	clear(list)
-	l.dirtyOld = list[:0]
+	l.dirtySpare = list[:0]
 }

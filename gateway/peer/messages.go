@@ -10,10 +10,10 @@ import (
 
 // messages keeps one-way messages in order. Each loop numbers its messages to a peer and sends them on one
 // stream until that breaks. The peer drops a message that arrives after a later one, on a new stream.
-type messages struct {
-	loops  atomic.Uint64 // how many loops were made
-	mu     sync.Mutex
-	others *Loop // sends for goroutines without a Loop, and for loops of single connections; guarded by mu
+type messageState struct {
+	loops    atomic.Uint64 // how many loops were made
+	mu       sync.Mutex
+	fallback *Loop // sends for goroutines without a Loop, and for loops of single connections; guarded by mu
 
 	receivedMu sync.Mutex
 	received   map[directory.MemberNumber]*lanes
@@ -23,10 +23,10 @@ type messages struct {
 
 // OnOpen calls f, on the stream's loop, whenever the first stream to a peer is up. It must be called before
 // streams are opened.
-func (n *Net) OnOpen(f func(to directory.MemberNumber)) {
-	if others := n.messages.onOpen; others != nil {
+func (n *Network) OnOpen(f func(to directory.MemberNumber)) {
+	if prev := n.messages.onOpen; prev != nil {
 		n.messages.onOpen = func(to directory.MemberNumber) {
-			others(to)
+			prev(to)
 			f(to)
 		}
 		return
@@ -39,41 +39,41 @@ func (n *Net) OnOpen(f func(to directory.MemberNumber)) {
 const laneBits = 10
 
 // way is the stream for a loop's messages to one peer.
-type way struct {
+type messageRoute struct {
 	conn *outboundConn
 	last uint64 // number of the last message
 }
 
 // Tell sends a message, which may be lost. The messages of one loop arrive in order and, on the loop's own
 // stream, after the requests that it has forwarded before.
-func (l *Loop) Tell(to directory.MemberNumber, t Topic, content []byte) bool {
+func (l *Loop) Send(to directory.MemberNumber, t Topic, content []byte) bool {
 	if l.net.shared || l.lane == 0 {
-		return l.net.Tell(to, t, content)
+		return l.net.Send(to, t, content)
 	}
-	return l.tell(to, t, content, nil)
+	return l.sendMessage(to, t, content, nil)
 }
 
 // Tell is Loop.Tell for goroutines without a Loop. Their messages arrive in order.
-func (n *Net) Tell(to directory.MemberNumber, t Topic, content []byte) bool {
-	return n.TellOf(to, t, content, nil)
+func (n *Network) Send(to directory.MemberNumber, t Topic, content []byte) bool {
+	return n.SendParts(to, t, content, nil)
 }
 
 // TellOf is Tell for a message in two parts.
-func (n *Net) TellOf(to directory.MemberNumber, t Topic, head, rest []byte) bool {
+func (n *Network) SendParts(to directory.MemberNumber, t Topic, head, rest []byte) bool {
 	n.messages.mu.Lock()
 	defer n.messages.mu.Unlock()
-	return n.messages.others.tell(to, t, head, rest)
+	return n.messages.fallback.sendMessage(to, t, head, rest)
 }
 
-func (l *Loop) tell(to directory.MemberNumber, t Topic, head, rest []byte) bool {
-	w := l.ways[to]
+func (l *Loop) sendMessage(to directory.MemberNumber, t Topic, head, rest []byte) bool {
+	w := l.routes[to]
 	if w == nil {
-		w = &way{}
-		l.ways[to] = w
+		w = &messageRoute{}
+		l.routes[to] = w
 	}
-	if w.conn == nil || w.conn.ended() {
+	if w.conn == nil || w.conn.isClosed() {
 		if w.conn = l.conns[to]; w.conn == nil {
-			w.conn = l.net.any(to, 0)
+			w.conn = l.net.pickConn(to, 0)
 		}
 	}
 	s, id := w.conn, (w.last+1)<<laneBits|l.lane
@@ -81,25 +81,25 @@ func (l *Loop) tell(to directory.MemberNumber, t Topic, head, rest []byte) bool 
 	case s == nil:
 		return false
 	case s.loop != l:
-		if !s.post(kindTell, id, slices.Concat([]byte{byte(t)}, head, rest)) {
+		if !s.post(kindMessage, id, slices.Concat([]byte{byte(t)}, head, rest)) {
 			return false
 		}
 	case s.unsent() > maxPosted:
 		return false // the peer is too slow
 	default:
-		out, start := begin(s.out, kindTell, id)
+		out, start := beginFrame(s.out, kindMessage, id)
 		s.out = append(append(append(out, byte(t)), head...), rest...)
-		s.finish(start)
+		s.endFrame(start)
 	}
 	w.last++
 	return true
 }
 
 // ended tells whether the stream has broken. It may be called from any goroutine.
-func (s *outboundConn) ended() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.over
+func (c *outboundConn) isClosed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.postsClosed
 }
 
 // lanes are the numbers of the last messages from one process of a peer.
@@ -112,20 +112,20 @@ type lanes struct {
 }
 
 // lanesOf returns the lanes of a peer's process for a stream that it has opened.
-func (n *Net) lanesOf(h *hello) *lanes {
+func (n *Network) lanesOf(h *hello) *lanes {
 	n.messages.receivedMu.Lock()
 	defer n.messages.receivedMu.Unlock()
-	was := n.messages.received[h.number]
-	if was == nil || was.incarnation != h.incarnation {
-		was = &lanes{incarnation: h.incarnation}
-		n.messages.received[h.number] = was
+	prev := n.messages.received[h.number]
+	if prev == nil || prev.incarnation != h.incarnation {
+		prev = &lanes{incarnation: h.incarnation}
+		n.messages.received[h.number] = prev
 	}
-	return was
+	return prev
 }
 
 // told handles a message, unless a later one of its lane has arrived before.
-func (s *serving) told(f *frame) error {
-	l := &s.lanes.lane[f.id&(1<<laneBits-1)]
+func (c *inboundConn) handleMessage(f *frame) error {
+	l := &c.lanes.lane[f.id&(1<<laneBits-1)]
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	number := f.id >> laneBits
@@ -133,5 +133,5 @@ func (s *serving) told(f *frame) error {
 		return nil
 	}
 	l.last = number
-	return s.net.hear(s.from, f.content, nil)
+	return c.net.dispatch(c.from, f.content, nil)
 }

@@ -13,19 +13,19 @@ import (
 func TestMessagesThatComeTooLate(t *testing.T) {
 	const topic Topic = 'T'
 	var got []string
-	n := &Net{topics: map[Topic]Listener{}, messages: messages{received: map[directory.MemberNumber]*lanes{}}}
+	n := &Network{listeners: map[Topic]Listener{}, messages: messageState{received: map[directory.MemberNumber]*lanes{}}}
 	n.Listen(topic, func(_ directory.MemberNumber, content []byte, _ func([]byte)) error {
 		if got = append(got, string(content)); string(content) == "bad" {
 			return errFrame
 		}
 		return nil
 	})
-	open := func(incarnation uint64) *serving {
-		return &serving{net: n, from: 1, lanes: n.lanesOf(&hello{number: 1, incarnation: incarnation})}
+	open := func(incarnation uint64) *inboundConn {
+		return &inboundConn{net: n, from: 1, lanes: n.lanesOf(&hello{number: 1, incarnation: incarnation})}
 	}
 	old, now := open(1), open(1)
-	say := func(s *serving, lane, number uint64, what string) error {
-		return s.told(&frame{kind: kindTell, id: number<<laneBits | lane, content: append([]byte{byte(topic)}, what...)})
+	say := func(s *inboundConn, lane, number uint64, what string) error {
+		return s.handleMessage(&frame{kind: kindMessage, id: number<<laneBits | lane, content: append([]byte{byte(topic)}, what...)})
 	}
 	for _, err := range []error{
 		say(old, 1, 1, "a"), say(now, 1, 3, "c"), say(old, 1, 2, "late"), say(old, 1, 3, "twice"),
@@ -41,7 +41,7 @@ func TestMessagesThatComeTooLate(t *testing.T) {
 	if err := say(now, 1, 9, "bad"); !errors.Is(err, errFrame) {
 		t.Errorf("a bad message: %v", err)
 	}
-	if now.told(&frame{kind: kindTell, id: 99 << laneBits}) == nil || now.told(&frame{kind: kindTell, id: 100 << laneBits, content: []byte{'?'}}) == nil {
+	if now.handleMessage(&frame{kind: kindMessage, id: 99 << laneBits}) == nil || now.handleMessage(&frame{kind: kindMessage, id: 100 << laneBits, content: []byte{'?'}}) == nil {
 		t.Error("messages without a topic, or with an unknown one, are taken")
 	}
 }

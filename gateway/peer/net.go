@@ -28,7 +28,7 @@ type Sagas interface {
 	HandleRequest(o *engine.SagaRequest) *engine.SagaResponse
 	// TakeOn is called on the event loop that has these streams. The answer is valid
 	// during the call.
-	TakeOn(loop any, a *engine.SagaResponse)
+	HandleResponseOn(loop any, a *engine.SagaResponse)
 }
 
 // Options make a Net.
@@ -38,100 +38,100 @@ type Options struct {
 	// LoopOf returns the Loop of what a netloop connection calls its worker.
 	LoopOf func(worker any) *Loop
 	// Gate tells why a command with these flags must not run here now, "" if it may.
-	Gate func(command.Flag) reply.Error
+	CheckCommand func(command.Flag) reply.Error
 	// User returns the user of a call, nil if this node has none of that name.
 	User func(name string) *acl.User
 	// Ready tells whether this node has the script of a call. If not, it fetches the script for the next call.
-	Ready func(cmd *command.Info, args [][]byte) bool
+	HasScript func(cmd *command.Info, args [][]byte) bool
 	// Called appends to dst what the node of a script's client is to know of the script's calls. nil: nothing.
-	Called func(dst []byte, calls []saga.ScriptCall) (Topic, []byte)
+	EncodeScriptCalls func(dst []byte, calls []saga.ScriptCall) (Topic, []byte)
 	// Riders may be nil.
-	Riders Riders
+	Piggybacker Piggybacker
 	// Fenced tells that the node may not serve its shards just now.
 	Fenced func() bool
 	// Recovered is told of a panic that one connection has survived.
-	Recovered func(p any)
+	OnPanic func(p any)
 	// Secret authenticates every connection, with or without TLS.
 	Secret auth.Secret
 	// Client and Server are the two sides of mutual TLS, nil: streams are plain.
-	Client func(host string) *tls.Config
-	Server *tls.Config
-	Logger *slog.Logger
+	ClientTLS func(host string) *tls.Config
+	ServerTLS *tls.Config
+	Logger    *slog.Logger
 	// Log gets a link that a peer has opened for its log, and owns it. It must not block. nil: there are none.
-	Log func(from *directory.Member, c net.Conn)
+	AcceptReplication func(from *directory.Member, c net.Conn)
 }
 
 // Net is a node's streams to all its peers.
-type Net struct {
+type Network struct {
 	Options
 	env      *saga.Env
 	sagas    Sagas
 	steps    []bool // by command: it can be a step of an order
 	driver   netloop.Driver
 	shared   bool // loops of single connections share the streams of all
-	refusals refusals
+	refusals refusalLog
 	served   atomic.Uint64
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	done   sync.WaitGroup
+	wg     sync.WaitGroup
 
 	mu      sync.Mutex
-	dialled map[directory.MemberNumber]*dialled
-	ready   [directory.MaxMembers + 1]atomic.Pointer[[]*outboundConn]
+	dialers map[directory.MemberNumber]*peerDialer
+	conns   [directory.MaxMembers + 1]atomic.Pointer[[]*outboundConn]
 
-	reach
+	reachability
 
-	topics   map[Topic]Listener // set before streams are opened
-	asks     asks
-	messages messages
+	listeners map[Topic]Listener // set before streams are opened
+	queries   queryTable
+	messages  messageState
 }
 
 // New returns a Net without streams.
-func New(o Options) *Net {
-	n := &Net{
+func New(o Options) *Network {
+	n := &Network{
 		Options: o, env: o.Env, sagas: o.Sagas,
-		steps:   stepsOf(o.Env.Table),
-		dialled: map[directory.MemberNumber]*dialled{}, topics: map[Topic]Listener{},
+		steps:   stepCommands(o.Env.Table),
+		dialers: map[directory.MemberNumber]*peerDialer{}, listeners: map[Topic]Listener{},
 	}
 	n.refusals.logger = o.Logger
-	n.messages.received, n.messages.others = map[directory.MemberNumber]*lanes{}, newLoop(n)
+	n.messages.received, n.messages.fallback = map[directory.MemberNumber]*lanes{}, newLoop(n)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
 
 // Attach gives the net the driver whose loops its streams belong to, before Update.
-func (n *Net) Attach(d netloop.Driver) {
+func (n *Network) Attach(d netloop.Driver) {
 	n.driver = d
 	n.shared = len(d.Workers()) == 0
 }
 
 // Stop ends all dialling. Then the driver ends the streams, and Wait waits for the remaining goroutines.
-func (n *Net) Stop() { n.cancel() }
+func (n *Network) Stop() { n.cancel() }
 
 // Wait waits for the goroutines that Stop has ended.
-func (n *Net) Wait() { n.done.Wait() }
+func (n *Network) Wait() { n.wg.Wait() }
 
 // Reachable tells whether there is a stream to the node.
-func (n *Net) Reachable(to directory.MemberNumber) bool { return n.any(to, 0) != nil }
+func (n *Network) Reachable(to directory.MemberNumber) bool { return n.pickConn(to, 0) != nil }
 
 // Refused returns how many connections and frames were refused.
-func (n *Net) Refused() uint64 { return n.refusals.count.Load() }
+func (n *Network) Refused() uint64 { return n.refusals.count.Load() }
 
-func (n *Net) recovered(p any) { n.Recovered(p) }
+func (n *Network) reportPanic(p any) { n.OnPanic(p) }
 
-func (n *Net) gate(flags command.Flag) reply.Error { return n.Gate(flags) }
+func (n *Network) checkCommand(flags command.Flag) reply.Error { return n.CheckCommand(flags) }
 
-func (n *Net) refuse(remote string, why error) {
-	if errors.Is(why, errEarly) {
+func (n *Network) refuse(remote string, reason error) {
+	if errors.Is(reason, errNotMember) {
 		return // it is dialled again
 	}
-	n.refusals.add(remote, why)
+	n.refusals.add(remote, reason)
 }
 
 // any returns one of the streams to a peer, nil if there is none.
-func (n *Net) any(to directory.MemberNumber, spread uint64) *outboundConn {
-	list := n.ready[to].Load()
+func (n *Network) pickConn(to directory.MemberNumber, spread uint64) *outboundConn {
+	list := n.conns[to].Load()
 	if list == nil || len(*list) == 0 {
 		return nil
 	}
@@ -140,18 +140,18 @@ func (n *Net) any(to directory.MemberNumber, spread uint64) *outboundConn {
 
 // opened adds a stream to the list, broken removes one. opened is false if the peer was dropped meanwhile: then ctx
 // has ended, under n.mu.
-func (n *Net) opened(ctx context.Context, s *outboundConn) bool {
+func (n *Network) addConn(ctx context.Context, s *outboundConn) bool {
 	n.mu.Lock()
 	if ctx.Err() != nil {
 		n.mu.Unlock()
 		return false
 	}
 	list := []*outboundConn{s}
-	if was := n.ready[s.to].Load(); was != nil {
-		list = append(list, *was...)
+	if prev := n.conns[s.to].Load(); prev != nil {
+		list = append(list, *prev...)
 	}
-	n.ready[s.to].Store(&list)
-	n.lost[s.to].Store(nil)
+	n.conns[s.to].Store(&list)
+	n.unreachableSince[s.to].Store(nil)
 	n.mu.Unlock()
 	s.loop.conns[s.to] = s
 	if n.messages.onOpen != nil && len(list) == 1 {
@@ -160,35 +160,35 @@ func (n *Net) opened(ctx context.Context, s *outboundConn) bool {
 	return true
 }
 
-func (n *Net) broken(s *outboundConn) {
+func (n *Network) removeConn(s *outboundConn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var list []*outboundConn
-	for _, o := range *n.ready[s.to].Load() {
+	for _, o := range *n.conns[s.to].Load() {
 		if o != s {
 			list = append(list, o)
 		}
 	}
-	n.ready[s.to].Store(&list)
+	n.conns[s.to].Store(&list)
 	if len(list) == 0 {
-		n.lose(s.to, 0)
+		n.markUnreachable(s.to, 0)
 	}
-	n.asks.fail(s)
+	n.queries.failAll(s)
 }
 
 // Update dials peers that are new in the directory or have a new process, and drops those that have left or are
 // down. It must be called after each change of the directory.
-func (n *Net) Update(d *directory.Topology) {
+func (n *Network) Update(d *directory.Topology) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for number, was := range n.dialled {
+	for number, prev := range n.dialers {
 		switch m := d.Member(number); {
 		case m == nil: // it has handed everything over, and answers what was asked before
-			was.retire()
-			delete(n.dialled, number)
-		case m.State == directory.Down || m.Incarnation != was.member.Incarnation:
-			was.stop()
-			delete(n.dialled, number)
+			prev.drain()
+			delete(n.dialers, number)
+		case m.State == directory.Down || m.Incarnation != prev.member.Incarnation:
+			prev.stop()
+			delete(n.dialers, number)
 		}
 	}
 	if n.ctx.Err() != nil {
@@ -196,25 +196,25 @@ func (n *Net) Update(d *directory.Topology) {
 	}
 	for i := range d.Members {
 		m := &d.Members[i]
-		if m.Number != d.Self && m.State != directory.Down && n.dialled[m.Number] == nil {
-			n.lost[m.Number].Store(new(time.Now())) // the time for which it was down does not count
-			n.dialled[m.Number] = n.dial(*m)
+		if m.Number != d.Self && m.State != directory.Down && n.dialers[m.Number] == nil {
+			n.unreachableSince[m.Number].Store(new(time.Now())) // the time for which it was down does not count
+			n.dialers[m.Number] = n.dial(*m)
 		}
 	}
 }
 
 // Suspect says whether a peer is suspected to be down. If so, its streams are closed, which ends all requests to it,
 // and dialled again.
-func (n *Net) Suspect(number directory.MemberNumber, suspected bool) {
+func (n *Network) Suspect(number directory.MemberNumber, suspected bool) {
 	n.suspected[number].Store(suspected)
 	if suspected {
-		n.sever(number)
+		n.abortConns(number)
 	}
 }
 
 // sever ends the streams to a peer. What has not reached it must not do so later, when clients have written something newer.
-func (n *Net) sever(number directory.MemberNumber) {
-	if list := n.ready[number].Load(); list != nil {
+func (n *Network) abortConns(number directory.MemberNumber) {
+	if list := n.conns[number].Load(); list != nil {
 		for _, s := range *list {
 			s.conn.Post(func() { netloop.Abort(s.conn) })
 		}
@@ -222,72 +222,72 @@ func (n *Net) sever(number directory.MemberNumber) {
 }
 
 // dialled is a peer that this node keeps streams to.
-type dialled struct {
+type peerDialer struct {
 	member directory.Member
 	cancel context.CancelFunc
-	net    *Net
+	net    *Network
 }
 
-func (d *dialled) stop() {
+func (d *peerDialer) stop() {
 	d.cancel()
-	d.net.sever(d.member.Number)
+	d.net.abortConns(d.member.Number)
 }
 
 // retire is stop for a peer that has left the cluster: its streams end when no request is in flight.
-func (d *dialled) retire() {
+func (d *peerDialer) drain() {
 	d.cancel()
-	if list := d.net.ready[d.member.Number].Load(); list != nil {
+	if list := d.net.conns[d.member.Number].Load(); list != nil {
 		for _, s := range *list {
-			s.conn.Post(s.retire)
+			s.conn.Post(s.drain)
 		}
 	}
 }
 
 // Waiting times between two attempts to dial. A stream that has ended within shortLife counts as a failed attempt.
 const (
-	firstRetry = 20 * time.Millisecond
-	lastRetry  = time.Second
-	shortLife  = time.Second
+	minRedialDelay    = 20 * time.Millisecond
+	maxRedialDelay    = time.Second
+	minStableLifetime = time.Second
 )
 
-func (n *Net) dial(m directory.Member) *dialled {
+func (n *Network) dial(m directory.Member) *peerDialer {
 	ctx, cancel := context.WithCancel(n.ctx)
-	d := &dialled{m, cancel, n}
+	d := &peerDialer{m, cancel, n}
 	workers := n.driver.Workers()
 	if len(workers) == 0 {
 		workers = []any{nil}
 	}
 	for _, w := range workers {
-		n.done.Go(func() { n.keep(ctx, &d.member, w) })
+		n.wg.Go(func() { n.maintainConn(ctx, &d.member, w) })
 	}
 	return d
 }
 
 // keep keeps one stream to a peer until ctx ends.
-func (n *Net) keep(ctx context.Context, m *directory.Member, worker any) {
-	wait := firstRetry
+func (n *Network) maintainConn(ctx context.Context, m *directory.Member, worker any) {
+	wait := minRedialDelay
 	for ctx.Err() == nil {
-		over, err := n.open(ctx, m, worker)
+		done, err := n.openConn(ctx, m, worker)
 		if err == nil {
 			since := time.Now()
 			select {
-			case <-over:
+			case <-done:
 			case <-ctx.Done():
 				return
 			}
-			if time.Since(since) >= shortLife {
-				wait = firstRetry
+			if time.Since(since) >= minStableLifetime {
+				wait = minRedialDelay
 			}
 		} else {
 			n.Logger.Debug("no stream to a peer yet", "peer", m.Name, "error", err)
 		}
-		pause(ctx, wait)
-		wait = min(2*wait, lastRetry)
+		sleep(ctx, wait)
+		wait = min(2*wait, maxRedialDelay)
 	}
 }
 
 // pause waits, until ctx ends at the longest.
-func pause(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -297,33 +297,33 @@ func pause(ctx context.Context, d time.Duration) {
 }
 
 // open opens a stream and returns what is closed at its end.
-func (n *Net) open(ctx context.Context, m *directory.Member, worker any) (over chan struct{}, err error) {
-	c, err := greeted(ctx, n, m, kindHello)
+func (n *Network) openConn(ctx context.Context, m *directory.Member, worker any) (done chan struct{}, err error) {
+	c, err := dialAndHandshake(ctx, n, m, kindHello)
 	if err != nil {
 		return nil, err
 	}
-	over = make(chan struct{})
+	done = make(chan struct{})
 	err = n.driver.Adopt(c, worker, func(c *netloop.Conn, worker any) netloop.Session {
 		s := &outboundConn{net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: time.Now().UnixMilli()}
-		if c.Apart = true; !n.opened(ctx, s) {
+		if c.Framed = true; !n.addConn(ctx, s) {
 			return nil
 		}
-		netloop.Probe(c)
+		netloop.EnableProbes(c)
 		s.watchReachability()
-		return closing{s, over}
+		return closeNotifier{s, done}
 	})
-	return over, err
+	return done, err
 }
 
 // greeted returns a connection to a member that has welcomed this node.
-func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn, error) {
+func dialAndHandshake(ctx context.Context, n *Network, m *directory.Member, k frameKind) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: handshakeTimeout}
 	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)))
 	if err != nil {
 		return nil, err
 	}
-	if n.Client != nil {
-		c = netloop.TLSClient(c, n.Client(m.Host))
+	if n.ClientTLS != nil {
+		c = netloop.TLSClient(c, n.ClientTLS(m.Host))
 	}
 	handshake, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -336,9 +336,9 @@ func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn
 		c.Close()
 		return nil, errFrame
 	}
-	h := hello{d.ClusterID, me.ID, d.Self, me.Incarnation, m.Number, leastProtocol, m.Incarnation}
+	h := hello{d.ClusterID, me.ID, d.Self, me.Incarnation, m.Number, minProtocolVersion, m.Incarnation}
 	stop := context.AfterFunc(ctx, func() { c.Close() })
-	err = greet(c, k, &h)
+	err = sendHello(c, k, &h)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -350,13 +350,13 @@ func greeted(ctx context.Context, n *Net, m *directory.Member, k kind) (net.Conn
 }
 
 // closing is a stream that tells of its end.
-type closing struct {
+type closeNotifier struct {
 	*outboundConn
-	over chan struct{}
+	done chan struct{}
 }
 
 // Closed implements netloop.Session.
-func (c closing) Closed() {
+func (c closeNotifier) Closed() {
 	c.outboundConn.Closed()
-	close(c.over)
+	close(c.done)
 }

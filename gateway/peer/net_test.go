@@ -139,7 +139,7 @@ func TestDiallingRests(t *testing.T) {
 		times++
 	}
 	// 40, 80, 160, ... milliseconds
-	if most := 5 + int(time.Since(began)/(100*time.Millisecond)); times > most {
+	if limit := 5 + int(time.Since(began)/(100*time.Millisecond)); times > limit {
 		t.Errorf("dialled %d times in %v", times, time.Since(began))
 	}
 	_ = n
@@ -165,7 +165,7 @@ func TestMail(t *testing.T) {
 		for w := range writers {
 			writing.Go(func() {
 				for i := range each {
-					for !nodes[0].net.Tell(2, topic, fmt.Appendf(nil, "%d %d", w, i)) {
+					for !nodes[0].net.Send(2, topic, fmt.Appendf(nil, "%d %d", w, i)) {
 						t.Error("not sent")
 						return
 					}
@@ -186,7 +186,7 @@ func TestMail(t *testing.T) {
 			}
 			next[w]++
 		}
-		if nodes[0].net.Tell(3, topic, nil) {
+		if nodes[0].net.Send(3, topic, nil) {
 			t.Error("told nobody")
 		}
 	})
@@ -209,7 +209,7 @@ func TestAsk(t *testing.T) {
 		responses := make(chan string, 2*count)
 		for i := range count {
 			text := fmt.Sprint([]string{"quick ", "slow "}[i%2], i)
-			nodes[0].net.Ask(2, topic, []byte(text), func(response []byte, ok bool) {
+			nodes[0].net.Query(2, topic, []byte(text), func(response []byte, ok bool) {
 				responses <- fmt.Sprintf("%s: %s %v", text, response, ok)
 			})
 		}
@@ -224,7 +224,7 @@ func TestAsk(t *testing.T) {
 				t.Fatal("no answer")
 			}
 		}
-		nodes[0].net.Ask(3, topic, nil, func(_ []byte, ok bool) { responses <- fmt.Sprint(ok) })
+		nodes[0].net.Query(3, topic, nil, func(_ []byte, ok bool) { responses <- fmt.Sprint(ok) })
 		if got := <-responses; got != "false" {
 			t.Errorf("nobody answers %s", got)
 		}
@@ -240,14 +240,14 @@ func TestQuestionsEndOnce(t *testing.T) {
 	n, p, r, _ := withPuppet(t, options{})
 	var ended atomic.Int64
 	asked := make(chan bool, 1)
-	n.net.Ask(2, 'A', []byte("question"), func(_ []byte, ok bool) { asked <- ok })
+	n.net.Query(2, 'A', []byte("question"), func(_ []byte, ok bool) { asked <- ok })
 	f := r.frame()
-	if f.kind != kindAsk || string(f.content) != "Aquestion" {
+	if f.kind != kindQuery || string(f.content) != "Aquestion" {
 		t.Fatalf("kind %d, %q", f.kind, f.content)
 	}
-	r.send(encode(kindTold, f.id+1, []byte("of another question")))
+	r.send(encode(kindQueryResponse, f.id+1, []byte("of another question")))
 	other := &outboundConn{net: n.net}
-	n.net.told(other, f.id, []byte("by another peer"))
+	n.net.handleQueryResponse(other, f.id, []byte("by another peer"))
 	if len(asked) > 0 {
 		t.Error("answered by somebody else")
 	}
@@ -262,7 +262,7 @@ func TestQuestionsEndOnce(t *testing.T) {
 		asking.Go(func() {
 			for range 500 {
 				began.Add(1)
-				n.net.Ask(2, 'A', nil, func([]byte, bool) { ended.Add(1) })
+				n.net.Query(2, 'A', nil, func([]byte, bool) { ended.Add(1) })
 			}
 		})
 	}
@@ -283,7 +283,7 @@ func TestQuestionsEndOnce(t *testing.T) {
 func TestMailOfStreamThatEnds(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		n, _, _, _ := withPuppet(t, options{portable: portable})
-		s := (*n.net.ready[2].Load())[0]
+		s := (*n.net.conns[2].Load())[0]
 		held, end := make(chan struct{}), make(chan struct{})
 		s.conn.PostLoop(func() { close(held); <-end; s.conn.Close() })
 		<-held
@@ -291,7 +291,7 @@ func TestMailOfStreamThatEnds(t *testing.T) {
 		if portable && !n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) { // else the request's loop is the stream's
 			t.Error("not taken")
 		}
-		n.net.Ask(2, 'A', nil, func(_ []byte, ok bool) { asked <- ok })
+		n.net.Query(2, 'A', nil, func(_ []byte, ok bool) { asked <- ok })
 		close(end)
 		if ok := <-asked; ok {
 			t.Error("a question was answered")
@@ -301,7 +301,7 @@ func TestMailOfStreamThatEnds(t *testing.T) {
 				t.Error(o)
 			}
 		}
-		if s.post(kindTell, 0, nil) {
+		if s.post(kindMessage, 0, nil) {
 			t.Error("more is taken")
 		}
 	})
@@ -310,18 +310,18 @@ func TestMailOfStreamThatEnds(t *testing.T) {
 // A question whose stream breaks just then is over once.
 func TestQuestionOverBreakingStream(t *testing.T) {
 	n, _, _, _ := withPuppet(t, options{})
-	s := (*n.net.ready[2].Load())[0]
+	s := (*n.net.conns[2].Load())[0]
 	var ended atomic.Int64
 	s.mu.Lock()
 	done := make(chan struct{})
-	go func() { defer close(done); n.net.Ask(2, 'A', nil, func([]byte, bool) { ended.Add(1) }) }()
+	go func() { defer close(done); n.net.Query(2, 'A', nil, func([]byte, bool) { ended.Add(1) }) }()
 	await(t, "a question", func() bool {
-		n.net.asks.mu.Lock()
-		defer n.net.asks.mu.Unlock()
-		return len(n.net.asks.open) == 1
+		n.net.queries.mu.Lock()
+		defer n.net.queries.mu.Unlock()
+		return len(n.net.queries.pending) == 1
 	})
-	n.net.asks.fail(s)
-	s.over = true
+	n.net.queries.failAll(s)
+	s.postsClosed = true
 	s.mu.Unlock()
 	<-done
 	await(t, "its end", func() bool { return ended.Load() > 0 })
@@ -336,7 +336,7 @@ func TestStreamThatComesTooLate(t *testing.T) {
 	n := start(t, options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if s := (&outboundConn{net: n.net, loop: n.loop, to: 2}); n.net.opened(ctx, s) || n.net.Reachable(2) || n.loop.conns[2] != nil {
+	if s := (&outboundConn{net: n.net, loop: n.loop, to: 2}); n.net.addConn(ctx, s) || n.net.Reachable(2) || n.loop.conns[2] != nil {
 		t.Error("it is kept")
 	}
 }
@@ -350,7 +350,7 @@ func TestStopLeavesNothing(t *testing.T) {
 				n, _, r, d := withPuppet(t, options{portable: portable, loops: 2})
 				a := newAsking(t)
 				n.forward(2, a, 1, n.request(5, "GET", key(1, 1)))
-				n.net.Ask(2, 'A', nil, func([]byte, bool) {})
+				n.net.Query(2, 'A', nil, func([]byte, bool) {})
 				stranger := dial(t, n)
 				stranger.send([]byte{1})
 				// A peer that takes connections and is silent, and one that is not there.

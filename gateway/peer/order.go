@@ -18,8 +18,8 @@ func (l *Loop) SendSagaRequest(to directory.MemberNumber, o *engine.SagaRequest)
 	case s.full():
 		return false
 	}
-	out, start := begin(s.out, kindSagaRequest, 0)
+	out, start := beginFrame(s.out, kindSagaRequest, 0)
 	s.out = wire.AppendSagaRequest(out, o)
-	s.finish(start)
+	s.endFrame(start)
 	return true
 }

@@ -7,45 +7,45 @@ import (
 )
 
 // renew makes room for the next frames, once all were sent.
-func (s *outboundConn) renew() {
-	if s.sent = 0; !s.torn && s.net.env.Topology.Load().ReplicationFactor > 1 {
-		s.out = s.flown.keep(s.out, &s.asked)
+func (c *outboundConn) resetOutput() {
+	if c.sent = 0; !c.midFrame && c.net.env.Topology.Load().ReplicationFactor > 1 {
+		c.out = c.history.retain(c.out, &c.pending)
 	}
-	if s.out, s.torn = s.out[:0], false; cap(s.out) > keptOut {
-		s.out = nil
+	if c.out, c.midFrame = c.out[:0], false; cap(c.out) > maxRetainedOutput {
+		c.out = nil
 	}
 }
 
 // again returns those of the requests without a reply that can be asked again, by their identities, as they only read. A later
 // write of the same client to the same slot may have been carried out, which the read must not see.
-func (s *outboundConn) again(list []open) map[uint64][]byte {
-	if !s.torn && len(s.out) > 0 {
-		s.flown.batches = append(s.flown.batches, batch{frames: s.out})
+func (c *outboundConn) retryableRequests(list []unansweredRequest) map[uint64][]byte {
+	if !c.midFrame && len(c.out) > 0 {
+		c.history.batches = append(c.history.batches, sentBatch{frames: c.out})
 	}
-	if len(list) == 0 || len(s.flown.batches) == 0 {
+	if len(list) == 0 || len(c.history.batches) == 0 {
 		return nil
 	}
 	type place struct {
-		asker Asker
+		asker ReplyHandler
 		slot  uint16
 	}
-	requests, written, unsure := s.flown.requests(list[0].id), map[place]bool{}, map[Asker]bool{}
+	requests, written, unsure := c.history.requests(list[0].id), map[place]bool{}, map[ReplyHandler]bool{}
 	for _, q := range slices.Backward(list) {
-		asker := q.asker
-		if f, ok := asker.(foreign); ok {
-			asker = f.asker
+		handler := q.handler
+		if f, ok := handler.(crossLoopHandler); ok {
+			handler = f.handler
 		}
 		var r wire.Request
-		request, table := requests[q.id], s.net.env.Table
+		request, table := requests[q.id], c.net.env.Table
 		if wire.ParseCall(request, table, &r) == nil && r.Cmd.CannotWrite() {
 			continue // it shares no key with what is in flight beside it
 		}
 		switch known := wire.ParseRequest(request, table, &r) == nil; {
 		case !known:
-			unsure[asker] = true
+			unsure[handler] = true
 		case !r.Cmd.CannotWrite():
-			written[place{asker, r.Slot}] = true
-		case !unsure[asker] && !written[place{asker, r.Slot}]:
+			written[place{handler, r.Slot}] = true
+		case !unsure[handler] && !written[place{handler, r.Slot}]:
 			continue
 		}
 		delete(requests, q.id)
@@ -54,38 +54,38 @@ func (s *outboundConn) again(list []open) map[uint64][]byte {
 }
 
 // finish ends a frame in s.out that is no client's command, and makes the loop send it.
-func (s *outboundConn) finish(start int) {
-	s.out = seal(s.out, start)
-	s.markDirty()
-	log := s.conn.Log()
+func (c *outboundConn) endFrame(start int) {
+	c.out = finishOrSplit(c.out, start)
+	c.markDirty()
+	log := c.conn.Log()
 	if log == nil {
 		return
 	}
-	if last := log.Last(); !s.gated.Empty() || last > log.Committed() {
-		s.gated.Add(s.out[start:], last)
-		s.out = s.out[:start]
+	if last := log.Last(); !c.gated.Empty() || last > log.Committed() {
+		c.gated.Add(c.out[start:], last)
+		c.out = c.out[:start]
 	}
 }
 
 // letGo adds to s.out the frames that may leave by now.
-func (s *outboundConn) letGo() {
-	if s.gated.Empty() {
+func (c *outboundConn) releaseGated() {
+	if c.gated.Empty() {
 		return
 	}
-	log := s.conn.Log()
-	if s.net.shared {
+	log := c.conn.Log()
+	if c.net.shared {
 		log.Flush()
 	} else {
 		log.FlushIfLocal() // the loop passes all at the end of its turn
 	}
 	committed := log.Committed()
-	s.out = append(s.out, s.gated.Release(committed)...)
-	if !s.gated.Empty() && !s.wakes {
-		s.wakes = true
+	c.out = append(c.out, c.gated.Release(committed)...)
+	if !c.gated.Empty() && !c.watchingLog {
+		c.watchingLog = true
 		log.NotifyOnCommit(committed, func() {
-			s.conn.PostLoop(func() {
-				s.wakes = false
-				s.markDirty()
+			c.conn.PostLoop(func() {
+				c.watchingLog = false
+				c.markDirty()
 			})
 		})
 	}

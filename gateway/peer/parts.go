@@ -12,21 +12,21 @@ import (
 // part ends the sequence.
 
 // partHead is the size of a part's header: its length, its kind and the identity 0.
-const partHead = lengthBytes + 2
+const partHeaderSize = lengthBytes + 2
 
 // seal ends the frame that begins at start and is the last in dst. It splits a frame that is larger than MaxFrame.
-func seal(dst []byte, start int) []byte {
+func finishOrSplit(dst []byte, start int) []byte {
 	if len(dst)-start-lengthBytes > MaxFrame {
-		return split(dst, start, MaxFrame/2)
+		return splitFrame(dst, start, MaxFrame/2)
 	}
-	finish(dst, start)
+	finishFrame(dst, start)
 	return dst
 }
 
 // split replaces the frame that begins at start with parts that carry up to size bytes of it each.
-func split(dst []byte, start, size int) []byte {
+func splitFrame(dst []byte, start, size int) []byte {
 	body := dst[start+lengthBytes:]
-	out := make([]byte, start, len(dst)+(len(body)/size+2)*partHead)
+	out := make([]byte, start, len(dst)+(len(body)/size+2)*partHeaderSize)
 	bulk.Copy(out, dst[:start])
 	for part := range slices.Chunk(body, size) {
 		out = appendPart(out, part)
@@ -35,28 +35,28 @@ func split(dst []byte, start, size int) []byte {
 }
 
 func appendPart(dst, content []byte) []byte {
-	dst, start := begin(dst, kindPart, 0)
+	dst, start := beginFrame(dst, kindPart, 0)
 	dst = bulk.Append(dst, content)
-	finish(dst, start)
+	finishFrame(dst, start)
 	return dst
 }
 
 // parts collects the parts of a frame.
-type parts struct{ body []byte }
+type partBuffer struct{ body []byte }
 
 // add takes a part. After the last one it calls handle with the whole frame.
-func (p *parts) add(part *frame, handle func(*frame) error) error {
+func (p *partBuffer) add(part *frame, handle func(*frame) error) error {
 	if len(part.content) > 0 {
 		p.body = bulk.Append(p.body, part.content)
 		return nil
 	}
 	body := p.body
-	if p.body = nil; len(body) < leastFrame || kind(body[0]) == kindPart {
+	if p.body = nil; len(body) < minFrame || frameKind(body[0]) == kindPart {
 		return errFrame
 	}
 	id, used := binary.Uvarint(body[1:])
 	if used <= 0 {
 		return errFrame
 	}
-	return handle(&frame{kind(body[0]), id, body[1+used:]})
+	return handle(&frame{frameKind(body[0]), id, body[1+used:]})
 }

@@ -9,12 +9,12 @@ func TestSplitFrameIsReassembled(t *testing.T) {
 	content := bytes.Repeat([]byte("0123456789"), 10)
 	for _, size := range []int{1, 7, 103, 1000} {
 		before := encode(kindReply, 1, []byte("earlier"))
-		out, start := begin(before, kindReply, 300)
-		in := split(append(out, content...), start, size)[len(before):]
-		var collected parts
+		out, start := beginFrame(before, kindReply, 300)
+		in := splitFrame(append(out, content...), start, size)[len(before):]
+		var collected partBuffer
 		var got []frame
 		for len(in) > 0 {
-			part, n, err := next(in, size+leastFrame)
+			part, n, err := parseFrame(in, size+minFrame)
 			if err != nil || n == 0 || part.kind != kindPart {
 				t.Fatalf("parts of %d bytes: %v, %d, %v", size, part, n, err)
 			}

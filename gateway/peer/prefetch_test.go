@@ -14,7 +14,7 @@ func TestPrefetchEndsWithItsTurn(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 2, options{portable: portable})
 		n, to := nodes[0], directory.MemberNumber(2)
-		value := strings.Repeat("v", netloop.SoftOutput/4)
+		value := strings.Repeat("v", netloop.SoftOutputLimit/4)
 		if o := n.do(to, "SET", key(1, 1), value); o.content != "+OK" {
 			t.Fatal(o)
 		}

@@ -10,42 +10,42 @@ import (
 // asked hears of what a command has caused before its client has the reply.
 
 // Riders has messages that may travel so. Its methods are called on event loops.
-type Riders interface {
+type Piggybacker interface {
 	// Board tells that requests of a node are served now; false: nothing will ride. After true, Take returns the message
 	// that goes with a reply, nil if there is none, and Alight must follow.
-	Board(to directory.MemberNumber) bool
-	Take(to directory.MemberNumber) (Topic, []byte)
-	Alight(to directory.MemberNumber)
+	Begin(to directory.MemberNumber) bool
+	Next(to directory.MemberNumber) (Topic, []byte)
+	End(to directory.MemberNumber)
 	// Dropped tells that a stream has ended on which riders went to a node, and Missed one on which they may have come
 	// from it. The last of them may be lost.
-	Dropped(to directory.MemberNumber)
-	Missed(from directory.MemberNumber)
+	OutboundLost(to directory.MemberNumber)
+	InboundLost(from directory.MemberNumber)
 }
 
 // rides is what a stream that is served knows of riders.
-type rides struct {
-	boarded Riders // while Board has said true, else nil
-	carried bool   // the stream has had one of Riders
+type piggybackState struct {
+	active Piggybacker // while Board has said true, else nil
+	used   bool        // the stream has had one of Riders
 }
 
-func (r *rides) board(by Riders, to directory.MemberNumber) {
-	if by != nil && by.Board(to) {
-		r.boarded = by
+func (p *piggybackState) begin(source Piggybacker, to directory.MemberNumber) {
+	if source != nil && source.Begin(to) {
+		p.active = source
 	}
 }
 
-func (r *rides) alight(to directory.MemberNumber) {
-	if by := r.boarded; by != nil {
-		r.boarded = nil
-		by.Alight(to)
+func (p *piggybackState) end(to directory.MemberNumber) {
+	if source := p.active; source != nil {
+		p.active = nil
+		source.End(to)
 	}
 }
 
 // insertRider inserts a rider before the frame that begins at start.
-func insertRider(out []byte, start int, t Topic, content []byte) []byte {
-	var room [128]byte
-	rider, _ := begin(room[:0], kindRider, 0)
-	rider = append(append(rider, byte(t)), content...)
-	finish(rider, 0)
-	return slices.Insert(out, start, rider...)
+func insertPiggyback(out []byte, start int, t Topic, content []byte) []byte {
+	var buf [128]byte
+	encoded, _ := beginFrame(buf[:0], kindPiggyback, 0)
+	encoded = append(append(encoded, byte(t)), content...)
+	finishFrame(encoded, 0)
+	return slices.Insert(out, start, encoded...)
 }

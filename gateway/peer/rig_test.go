@@ -82,7 +82,7 @@ func changed(d *directory.Topology, change func(d *directory.Topology)) *directo
 // node is a node with streams and shards, but without clients.
 type node struct {
 	t        testing.TB
-	net      *Net
+	net      *Network
 	node     *coordinator.Node
 	driver   netloop.Driver
 	addr     *net.TCPAddr // of streams
@@ -126,7 +126,7 @@ func (n *node) NewWorker() any { return &nodeLoop{n.net.NewLoop()} }
 
 // Turn implements netloop.Handler.
 // Arrived implements netloop.Handler.
-func (n *node) Arrived(any, []netloop.Arrival) {}
+func (n *node) Prefetch(any, []netloop.Input) {}
 
 func (n *node) EndIteration(worker any) (mayYield bool) {
 	worker.(*nodeLoop).loop.EndIteration()
@@ -159,10 +159,10 @@ func start(t testing.TB, o options) *node {
 	}
 	po := Options{
 		Env: n.node.Env, Sagas: sagas, Logger: logger,
-		LoopOf:    func(w any) *Loop { return w.(*nodeLoop).loop },
-		Gate:      func(command.Flag) reply.Error { return "" },
-		Fenced:    n.fenced.Load,
-		Recovered: func(p any) { n.panics.Add(1); t.Log("recovered from ", p) },
+		LoopOf:       func(w any) *Loop { return w.(*nodeLoop).loop },
+		CheckCommand: func(command.Flag) reply.Error { return "" },
+		Fenced:       n.fenced.Load,
+		OnPanic:      func(p any) { n.panics.Add(1); t.Log("recovered from ", p) },
 	}
 	if o.change != nil {
 		o.change(&po)
@@ -281,7 +281,7 @@ func (n *node) joined(d *directory.Topology) {
 			continue
 		}
 		await(n.t, "streams to "+m.Name, func() bool {
-			list := n.net.ready[m.Number].Load()
+			list := n.net.conns[m.Number].Load()
 			return list != nil && len(*list) == loops
 		})
 	}
@@ -419,14 +419,14 @@ func dialUnauthenticated(t testing.TB, n *node) *raw {
 // greeting is the hello of a member of d to another.
 func greeting(n *node, d *directory.Topology, from, to directory.MemberNumber) *hello {
 	m := d.Member(from)
-	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, leastProtocol, d.Member(to).Incarnation}
+	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, d.Member(to).Incarnation}
 }
 
 // admitted connects to a node as a member.
 func admitted(t testing.TB, n *node, d *directory.Topology, from, to directory.MemberNumber) *raw {
 	t.Helper()
 	r := dial(t, n)
-	if err := greet(r.Conn, kindHello, greeting(n, d, from, to)); err != nil {
+	if err := sendHello(r.Conn, kindHello, greeting(n, d, from, to)); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.SetDeadline(time.Now().Add(patience)); err != nil {
@@ -442,10 +442,10 @@ func (r *raw) send(b []byte) {
 	}
 }
 
-func encode(k kind, id uint64, content []byte) []byte {
-	out, start := begin(nil, k, id)
+func encode(k frameKind, id uint64, content []byte) []byte {
+	out, start := beginFrame(nil, k, id)
 	out = append(out, content...)
-	finish(out, start)
+	finishFrame(out, start)
 	return out
 }
 
@@ -474,7 +474,7 @@ func readFrame(c io.Reader) (frame, error) {
 	if _, err := io.ReadFull(c, body); err != nil {
 		return frame{}, err
 	}
-	f, n, err := next(append(head[:], body...), MaxFrame)
+	f, n, err := parseFrame(append(head[:], body...), MaxFrame)
 	if err == nil && n == 0 {
 		err = io.ErrUnexpectedEOF
 	}

@@ -12,22 +12,22 @@ import (
 )
 
 // serving is a stream that a peer has opened, with its requests. It is a netloop.Session.
-type serving struct {
-	net  *Net
+type inboundConn struct {
+	net  *Network
 	loop *Loop
 	conn *netloop.Conn
 
 	from        directory.MemberNumber // 0 before its hello
-	patient     *time.Timer            // until then
+	helloTimer  *time.Timer            // until then
 	incarnation uint64                 // its incarnation
 	lanes       *lanes
 	barrier     barrier
-	rides       rides
+	piggyback   piggybackState
 
 	request      wire.Request
-	prefetched   prefetched
+	prefetched   prefetchBatch
 	large        largeFrame
-	parts        parts
+	parts        partBuffer
 	bursts       bursts
 	run          engine.Request
 	sagaRequests wire.SagaRequestParser
@@ -35,23 +35,23 @@ type serving struct {
 	now          int64
 	fenced       bool
 	served       uint64 // requests and orders in this turn
-	called       called
+	scriptCalls  scriptCalls
 }
 
 // outlived tells whether the peer has another process by now. What the former one has sent was held up on its way, and may be minutes old.
-func (s *serving) peerRestarted() bool {
-	if s.from == 0 {
+func (c *inboundConn) peerRestarted() bool {
+	if c.from == 0 {
 		return false
 	}
-	m := s.net.env.Topology.Load().Member(s.from)
-	return m != nil && m.Incarnation != s.incarnation
+	m := c.net.env.Topology.Load().Member(c.from)
+	return m != nil && m.Incarnation != c.incarnation
 }
 
 // openServing is the netloop.Opener for connections that have authenticated.
-func (n *Net) openServing(c *netloop.Conn, worker any) netloop.Session {
-	s := &serving{net: n, conn: c, loop: n.LoopOf(worker)}
-	c.Apart = true
-	s.patient = time.AfterFunc(handshakeTimeout, func() {
+func (n *Network) openInbound(c *netloop.Conn, worker any) netloop.Session {
+	s := &inboundConn{net: n, conn: c, loop: n.LoopOf(worker)}
+	c.Framed = true
+	s.helloTimer = time.AfterFunc(handshakeTimeout, func() {
 		c.Post(func() {
 			if s.from == 0 {
 				c.Close()
@@ -62,37 +62,37 @@ func (n *Net) openServing(c *netloop.Conn, worker any) netloop.Session {
 }
 
 // Data implements netloop.Session.
-func (s *serving) Data(in []byte) (consumed int) {
-	if s.peerRestarted() {
-		s.conn.Close()
+func (c *inboundConn) Data(in []byte) (consumed int) {
+	if c.peerRestarted() {
+		c.conn.Close()
 		return len(in)
 	}
-	s.now, s.fenced = time.Now().UnixMilli(), s.net.Fenced()
-	s.rides.board(s.net.Riders, s.from)
-	defer s.rest()
+	c.now, c.fenced = time.Now().UnixMilli(), c.net.Fenced()
+	c.piggyback.begin(c.net.Piggybacker, c.from)
+	defer c.finishInput()
 	defer func() {
 		if p := recover(); p != nil {
-			s.net.recovered(p)
-			s.conn.Close()
+			c.net.reportPanic(p)
+			c.conn.Close()
 		}
 	}()
-	if s.large.Active() && !s.passed(s.large.take(s.conn, s.take)) {
+	if c.large.Active() && !c.checkError(c.large.deliver(c.conn, c.handleFrame)) {
 		return 0
 	}
-	for !s.large.Active() && !s.conn.Closing() && !s.conn.Paused() && len(s.conn.W.Buf) < netloop.SoftOutput {
-		most := MaxFrame
-		if s.from == 0 {
-			most = maxHello
+	for !c.large.Active() && !c.conn.Closing() && !c.conn.Paused() && len(c.conn.W.Buf) < netloop.SoftOutputLimit {
+		limit := MaxFrame
+		if c.from == 0 {
+			limit = maxHello
 		}
-		f, n, err := s.next(in[consumed:], most)
+		f, n, err := c.nextFrame(in[consumed:], limit)
 		if err == nil && n > 0 {
-			err = s.take(&f)
+			err = c.handleFrame(&f)
 		}
-		if !s.passed(err) {
+		if !c.checkError(err) {
 			return consumed
 		}
 		if n == 0 {
-			return consumed + s.large.lift(s.conn, in[consumed:], most)
+			return consumed + c.large.start(c.conn, in[consumed:], limit)
 		}
 		consumed += n
 	}
@@ -100,196 +100,196 @@ func (s *serving) Data(in []byte) (consumed int) {
 }
 
 // passed closes the connection if there is an error.
-func (s *serving) passed(err error) bool {
+func (c *inboundConn) checkError(err error) bool {
 	if err == nil {
 		return true
 	}
-	s.net.refuse(s.conn.Remote, err)
-	s.conn.CloseAfterReply()
+	c.net.refuse(c.conn.Remote, err)
+	c.conn.CloseAfterReply()
 	return false
 }
 
-func (s *serving) take(f *frame) error {
-	if s.from == 0 {
-		return s.hello(f)
+func (c *inboundConn) handleFrame(f *frame) error {
+	if c.from == 0 {
+		return c.handleHello(f)
 	}
 	switch f.kind {
 	case kindRequest:
-		s.served++
-		return s.command(f)
+		c.served++
+		return c.handleRequest(f)
 	}
-	s.unlockShard() // others may take long
+	c.unlockShard() // others may take long
 	switch f.kind {
 	case kindSagaRequest:
-		s.served++
-		if s.fenced {
+		c.served++
+		if c.fenced {
 			return nil // as if it were lost: the coordinator asks again, or learns that this node is down
 		}
-		return s.handleSagaRequest(f.content)
+		return c.handleSagaRequest(f.content)
 	case kindCall:
-		s.served++
-		return s.call(f)
+		c.served++
+		return c.handleCall(f)
 	case kindPart:
-		return s.parts.add(f, s.take)
-	case kindTally:
-		s.tally(f)
+		return c.parts.add(f, c.handleFrame)
+	case kindKeyCounts:
+		c.handleKeyCounts(f)
 		return nil
 	case kindSagaResponse:
-		return s.net.handleSagaResponse(f.content, s.loop)
+		return c.net.handleSagaResponse(f.content, c.loop)
 	case kindRemoveWaiter, kindUnwatch:
-		return s.leave(f)
-	case kindTell:
-		return s.told(f)
-	case kindAsk:
+		return c.handleKeyRemoval(f)
+	case kindMessage:
+		return c.handleMessage(f)
+	case kindQuery:
 		id := f.id
-		return s.net.hear(s.from, f.content, func(response []byte) {
-			s.conn.Post(func() { s.frame(kindTold, id, response) })
+		return c.net.dispatch(c.from, f.content, func(response []byte) {
+			c.conn.Post(func() { c.writeFrame(kindQueryResponse, id, response) })
 		})
 	}
 	return errFrame
 }
 
-func (s *serving) hello(f *frame) error {
+func (c *inboundConn) handleHello(f *frame) error {
 	h, err := parseHello(f)
 	if err == nil {
-		err = s.net.admit(h)
+		err = c.net.checkHello(h)
 	}
-	if err == nil && f.kind == kindLog {
-		return s.giveAway(h)
+	if err == nil && f.kind == kindReplicationHello {
+		return c.detachForReplication(h)
 	}
-	s.conn.W.Buf = welcome(s.conn.W.Buf, err)
+	c.conn.W.Buf = appendWelcome(c.conn.W.Buf, err)
 	if err == nil {
-		s.from, s.lanes, s.barrier = h.number, s.net.lanesOf(h), newBarrier(len(s.net.env.Shards))
-		s.incarnation = h.incarnation
-		s.patient.Stop()
+		c.from, c.lanes, c.barrier = h.number, c.net.lanesOf(h), newBarrier(len(c.net.env.Shards))
+		c.incarnation = h.incarnation
+		c.helloTimer.Stop()
 	}
 	return err
 }
 
 // frame answers with a frame.
-func (s *serving) frame(k kind, id uint64, content []byte) {
-	out, start := begin(s.conn.W.Buf, k, id)
-	s.conn.W.Buf = append(out, content...)
-	s.finish(start)
+func (c *inboundConn) writeFrame(k frameKind, id uint64, content []byte) {
+	out, start := beginFrame(c.conn.W.Buf, k, id)
+	c.conn.W.Buf = append(out, content...)
+	c.endFrame(start)
 }
 
 // finish ends a frame in the connection's output.
-func (s *serving) finish(start int) {
-	s.conn.W.Buf = seal(s.conn.W.Buf, start)
-	if c := &s.called; len(c.list) > 0 {
-		s.conn.W.Buf = insertRider(s.conn.W.Buf, start, c.topic, c.list)
+func (s *inboundConn) endFrame(start int) {
+	s.conn.W.Buf = finishOrSplit(s.conn.W.Buf, start)
+	if c := &s.scriptCalls; len(c.list) > 0 {
+		s.conn.W.Buf = insertPiggyback(s.conn.W.Buf, start, c.topic, c.list)
 		c.clear()
 	}
-	if by := s.rides.boarded; by != nil {
-		if topic, content := by.Take(s.from); content != nil {
-			s.conn.W.Buf, s.rides.carried = insertRider(s.conn.W.Buf, start, topic, content), true
+	if source := s.piggyback.active; source != nil {
+		if topic, content := source.Next(s.from); content != nil {
+			s.conn.W.Buf, s.piggyback.used = insertPiggyback(s.conn.W.Buf, start, topic, content), true
 		}
 	}
-	s.conn.Hold(start)
+	s.conn.EndFrame(start)
 }
 
 // command runs a command on one key: at once if it can take the ownership of the shard, which it keeps for the next
 // command; otherwise by a message.
-func (s *serving) command(f *frame) error {
-	generation, r, err := s.read(f)
+func (c *inboundConn) handleRequest(f *frame) error {
+	generation, r, err := c.currentRequest(f)
 	if err != nil {
 		return err
 	}
-	if !s.bursts.find(r.Burst).open() {
-		s.frame(kindDeferred, f.id, f.content)
+	if !c.bursts.find(r.Burst).withinWindow() {
+		c.writeFrame(kindDeferred, f.id, f.content)
 		return nil
 	}
-	s.large.offer(r.Args)
-	index := s.net.env.Slots.Shard(r.Slot)
-	if s.fenced {
-		s.refuse(f, index, generation)
+	c.large.offer(r.Args)
+	index := c.net.env.Slots.Shard(r.Slot)
+	if c.fenced {
+		c.refuse(f, index, generation)
 		return nil
 	}
-	w := &s.conn.W
+	w := &c.conn.W
 	w.Proto = r.Proto
-	if why := s.net.gate(r.Cmd.Flags); why != "" {
+	if reason := c.net.checkCommand(r.Cmd.Flags); reason != "" {
 		var start int
-		w.Buf, start = begin(w.Buf, kindReply, f.id)
-		w.Error(why)
-		s.finish(start)
+		w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
+		w.Error(reason)
+		c.endFrame(start)
 		return nil
 	}
-	h := s.net.env.Shards[index]
-	if h != s.locked && !s.acquire(h) {
-		s.post(h, f)
+	h := c.net.env.Shards[index]
+	if h != c.locked && !c.lockShard(h) {
+		c.postToShard(h, f)
 		return nil
 	}
-	if s.barrier.holds(index, generation) {
-		s.refuse(f, index, generation)
+	if c.barrier.blocks(index, generation) {
+		c.refuse(f, index, generation)
 		return nil
 	}
 	var start int
-	w.Buf, start = begin(w.Buf, kindReply, f.id)
+	w.Buf, start = beginFrame(w.Buf, kindReply, f.id)
 	body := len(w.Buf)
-	s.run = r.ToEngine(w, s.now)
-	s.run.MaxElements = s.net.env.Slices.MaxInline
-	switch ok := h.Mailbox.Invoke(&s.run); {
+	c.run = r.ToEngine(w, c.now)
+	c.run.MaxElements = c.net.env.Slices.MaxInline
+	switch ok := h.Mailbox.Invoke(&c.run); {
 	case !ok:
-		s.unlockShard()
+		c.unlockShard()
 		w.EndLimit()
 		w.Buf = w.Buf[:body]
 		w.Error(reply.ErrInternal)
-	case s.run.Refused:
+	case c.run.Refused:
 		w.Buf = w.Buf[:start]
-		s.refuse(f, index, generation)
+		c.refuse(f, index, generation)
 		return nil
-	case s.run.Waits:
+	case c.run.Waits:
 		w.Buf = w.Buf[:start]
-		s.post(h, f)
+		c.postToShard(h, f)
 		return nil
 	}
-	s.bursts.count(r.Burst, len(w.Buf)-body, s.now)
-	s.finish(start)
+	c.bursts.count(r.Burst, len(w.Buf)-body, c.now)
+	c.endFrame(start)
 	return nil
 }
 
 // refuse returns a request to its sender.
-func (s *serving) refuse(f *frame, index int, generation uint64) {
-	s.barrier.raise(index, generation)
-	s.frame(kindRefused, f.id, f.content)
+func (c *inboundConn) refuse(f *frame, index int, generation uint64) {
+	c.barrier.raise(index, generation)
+	c.writeFrame(kindRefused, f.id, f.content)
 }
 
 // acquire releases the mailbox that is owned and acquires h's.
-func (s *serving) acquire(h *shard.Handle) bool {
-	s.unlockShard()
+func (c *inboundConn) lockShard(h *shard.Handle) bool {
+	c.unlockShard()
 	if !h.Mailbox.TryLockSpin() {
 		return false
 	}
-	s.locked = h
+	c.locked = h
 	return true
 }
 
-func (s *serving) unlockShard() {
-	if s.locked != nil {
-		s.locked.Mailbox.Unlock()
-		s.locked = nil
+func (c *inboundConn) unlockShard() {
+	if c.locked != nil {
+		c.locked.Mailbox.Unlock()
+		c.locked = nil
 	}
 }
 
 // rest ends a turn.
-func (s *serving) rest() {
-	s.unlockShard()
-	s.rides.alight(s.from)
-	forget(&s.request)
-	s.prefetched.end()
-	s.sagaRequests.Release()
-	s.bursts.sweep(s.now)
-	if s.served > 0 {
-		s.net.served.Add(s.served)
-		s.served = 0
+func (c *inboundConn) finishInput() {
+	c.unlockShard()
+	c.piggyback.end(c.from)
+	clearArgs(&c.request)
+	c.prefetched.reset()
+	c.sagaRequests.Release()
+	c.bursts.sweep(c.now)
+	if c.served > 0 {
+		c.net.served.Add(c.served)
+		c.served = 0
 	}
 }
 
 // Served returns how many commands, and parts of commands, this node has run for clients of other nodes.
-func (n *Net) Served() uint64 { return n.served.Load() }
+func (n *Network) Served() uint64 { return n.served.Load() }
 
 // forget drops a request's words. It keeps their list for the next request, unless that is large.
-func forget(r *wire.Request) {
+func clearArgs(r *wire.Request) {
 	if cap(r.Args) > maxRetainedArgs {
 		r.Args = nil
 	}
@@ -300,47 +300,47 @@ func forget(r *wire.Request) {
 const maxRetainedArgs = 64
 
 // post sends a request to its shard as a message that owns its memory.
-func (s *serving) post(h *shard.Handle, f *frame) {
-	s.unlockShard()
+func (c *inboundConn) postToShard(h *shard.Handle, f *frame) {
+	c.unlockShard()
 	id, content := f.id, append([]byte(nil), f.content...)
-	generation, request, _ := takeUint(content, true)
+	generation, request, _ := readUvarint(content, true)
 	var own wire.Request
-	if err := wire.ParseRequest(request, s.net.env.Table, &own); err != nil {
+	if err := wire.ParseRequest(request, c.net.env.Table, &own); err != nil {
 		panic("peer: a request changed while it was copied") // it was parsed before
 	}
 	out := &reply.Writer{Proto: own.Proto}
-	run := own.ToEngine(out, s.now)
-	b := s.bursts.track(own.Burst, s.now)
+	run := own.ToEngine(out, c.now)
+	b := c.bursts.track(own.Burst, c.now)
 	if b != nil {
 		b.posted++
-		run.Admit = b.open
+		run.Admit = b.withinWindow
 	}
 	run.Done = func() { // while the shard runs
-		deferred := run.Refused && !b.open()
+		deferred := run.Refused && !b.withinWindow()
 		if b.count(len(out.Buf)); run.Refused && !deferred {
-			s.barrier.raise(h.Index, generation)
+			c.barrier.raise(h.Index, generation)
 		}
-		s.conn.Post(func() {
+		c.conn.Post(func() {
 			if b != nil {
 				b.posted--
 			}
-			s.conn.W.After = out.After // and not all that the node has done, as else for what is posted
+			c.conn.W.After = out.After // and not all that the node has done, as else for what is posted
 			switch {
 			case deferred:
-				s.frame(kindDeferred, id, content)
+				c.writeFrame(kindDeferred, id, content)
 			case run.Refused:
-				s.frame(kindRefused, id, content)
+				c.writeFrame(kindRefused, id, content)
 			default:
-				s.frame(kindReply, id, out.Buf)
+				c.writeFrame(kindReply, id, out.Buf)
 			}
 		})
 	}
-	h.Send(shard.Func(func(e *engine.Engine) { s.handle(e, &run, generation, h.Index) }))
+	h.Send(shard.Func(func(e *engine.Engine) { c.runPosted(e, &run, generation, h.Index) }))
 }
 
 // handle runs a posted request. It is called by its shard.
-func (s *serving) handle(e *engine.Engine, run *engine.Request, generation uint64, index int) {
-	if s.barrier.holds(index, generation) || s.net.Fenced() || run.Admit != nil && !run.Admit() {
+func (c *inboundConn) runPosted(e *engine.Engine, run *engine.Request, generation uint64, index int) {
+	if c.barrier.blocks(index, generation) || c.net.Fenced() || run.Admit != nil && !run.Admit() {
 		run.Refused = true
 		run.Done()
 		return
@@ -350,42 +350,42 @@ func (s *serving) handle(e *engine.Engine, run *engine.Request, generation uint6
 
 // order carries out an order of a saga. An answer that is known at once goes back on this
 // connection.
-func (s *serving) handleSagaRequest(content []byte) error {
-	o, err := s.sagaRequests.Parse(content, s.net.env.Table)
+func (c *inboundConn) handleSagaRequest(content []byte) error {
+	o, err := c.sagaRequests.Parse(content, c.net.env.Table)
 	if err != nil {
 		return err
 	}
-	if !s.net.suits(o) {
+	if !c.net.validSagaRequest(o) {
 		return errFrame
 	}
-	if o.Now = s.now; o.Kind == engine.RequestRun {
-		s.net.gate(0) // makes room
+	if o.Now = c.now; o.Kind == engine.RequestRun {
+		c.net.checkCommand(0) // makes room
 	}
-	if a := s.net.sagas.HandleRequest(o); a != nil {
-		out, start := begin(s.conn.W.Buf, kindSagaResponse, 0)
-		s.conn.W.Buf = wire.AppendSagaResponse(out, a)
-		s.conn.Await()
-		s.finish(start)
+	if a := c.net.sagas.HandleRequest(o); a != nil {
+		out, start := beginFrame(c.conn.W.Buf, kindSagaResponse, 0)
+		c.conn.W.Buf = wire.AppendSagaResponse(out, a)
+		c.conn.AwaitCommit()
+		c.endFrame(start)
 	}
 	return nil
 }
 
 // leave is for waiters and watches of the peer's clients that are over.
-func (s *serving) leave(f *frame) error {
-	l, err := parseLeaving(f.content, s.net.env.Slots)
+func (c *inboundConn) handleKeyRemoval(f *frame) error {
+	l, err := parseKeyRemoval(f.content, c.net.env.Slots)
 	if err != nil {
 		return err
 	}
-	s.net.env.Shards[l.shard].Send(l.apply(f.kind))
+	c.net.env.Shards[l.shard].Send(l.apply(f.kind))
 	return nil
 }
 
 // Closed implements netloop.Session.
-func (s *serving) Closed() {
-	s.unlockShard()
-	s.large.Drop()
-	s.patient.Stop()
-	if s.rides.carried {
-		s.net.Riders.Dropped(s.from)
+func (c *inboundConn) Closed() {
+	c.unlockShard()
+	c.large.Release()
+	c.helloTimer.Stop()
+	if c.piggyback.used {
+		c.net.Piggybacker.OutboundLost(c.from)
 	}
 }

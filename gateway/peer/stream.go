@@ -16,7 +16,7 @@ import (
 const (
 	// softStream is how many bytes may wait to be sent to a peer. While there are more, the loop forwards
 	// no requests to it.
-	softStream = 8 << 20
+	softUnsentLimit = 8 << 20
 	// maxPosted is how many bytes of frames other goroutines may have posted to a stream.
 	maxPosted = 64 << 20
 )
@@ -24,82 +24,82 @@ const (
 // stream is a connection to a peer that this node has dialled. It is a
 // netloop.Session.
 type outboundConn struct {
-	net  *Net
+	net  *Network
 	loop *Loop
 	to   directory.MemberNumber
 	conn *netloop.Conn
 
-	out   []byte // frames that the connection has not been given, from sent on
-	sent  int
-	gated changelog.OutputQueue
-	wakes bool // the log will call when more is safe
-	torn  bool // out begins within a frame
-	flown flown
+	out         []byte // frames that the connection has not been given, from sent on
+	sent        int
+	gated       changelog.OutputQueue
+	watchingLog bool // the log will call when more is safe
+	midFrame    bool // out begins within a frame
+	history     sentFrames
 
 	dirty      bool // is in loop.dirty
-	asked      requestRing
+	pending    requestRing
 	generation atomic.Uint64 // of requests, see barrier
 	closed     bool
 	large      largeFrame
-	parts      parts
+	parts      partBuffer
 	since      int64 // Unix milliseconds
-	retiring   bool  // it ends when no request is in flight
+	draining   bool  // it ends when no request is in flight
 
 	// For other goroutines: asked.len() and the unsent bytes of out as of the loop's last announce, and
 	// what it has collected since.
-	open, waiting atomic.Int64
+	inFlight, unsentBytes atomic.Int64
 
-	mu     sync.Mutex
-	posted []message // by other goroutines
-	bytes  int       // of posted
-	called bool      // the loop will run takePosted
-	over   bool
+	mu             sync.Mutex
+	posted         []postedFrame // by other goroutines
+	postedBytes    int           // of posted
+	flushScheduled bool          // the loop will run takePosted
+	postsClosed    bool
 }
 
 // message is a frame that another goroutine has posted to the stream's loop.
-type message struct {
-	kind       kind
+type postedFrame struct {
+	kind       frameKind
 	id         uint64
 	content    []byte
-	asker      Asker // of a request, which gets its identity on the loop
+	handler    ReplyHandler // of a request, which gets its identity on the loop
 	ticket     uint64
 	generation uint64
 }
 
 // full tells whether the peer is too slow to get more requests.
-func (s *outboundConn) full() bool {
-	return s.unsent() > softStream || s.asked.len() >= maxAsked
+func (c *outboundConn) full() bool {
+	return c.unsent() > softUnsentLimit || c.pending.len() >= maxInFlight
 }
 
 // unsent returns how many bytes wait for the socket.
-func (s *outboundConn) unsent() int {
-	return len(s.out) - s.sent + s.gated.Len() + int(s.conn.Unsent())
+func (c *outboundConn) unsent() int {
+	return len(c.out) - c.sent + c.gated.Len() + int(c.conn.Unsent())
 }
 
 // behind is full for other goroutines.
-func (s *outboundConn) behind() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.bytes+int(s.waiting.Load()+s.conn.Unsent()) > softStream || len(s.posted)+int(s.open.Load()) >= maxAsked
+func (c *outboundConn) congested() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.postedBytes+int(c.unsentBytes.Load()+c.conn.Unsent()) > softUnsentLimit || len(c.posted)+int(c.inFlight.Load()) >= maxInFlight
 }
 
 // announce updates what other goroutines know of the stream.
-func (s *outboundConn) announce() {
-	s.open.Store(int64(s.asked.len()))
-	s.waiting.Store(int64(len(s.out) - s.sent + s.gated.Len()))
+func (c *outboundConn) publishLoad() {
+	c.inFlight.Store(int64(c.pending.len()))
+	c.unsentBytes.Store(int64(len(c.out) - c.sent + c.gated.Len()))
 }
 
 // ask begins the frame of a request or a call.
-func (s *outboundConn) beginRequest(k kind, asker Asker, ticket, generation uint64) (out []byte, start int) {
-	out, start = begin(s.out, k, s.asked.add(asker, ticket))
+func (c *outboundConn) beginRequest(k frameKind, handler ReplyHandler, ticket, generation uint64) (out []byte, start int) {
+	out, start = beginFrame(c.out, k, c.pending.add(handler, ticket))
 	return binary.AppendUvarint(out, generation), start
 }
 
 // markDirty makes the loop send s.out at the end of the turn.
-func (s *outboundConn) markDirty() {
-	if !s.dirty {
-		s.dirty = true
-		s.loop.dirty = append(s.loop.dirty, s)
+func (c *outboundConn) markDirty() {
+	if !c.dirty {
+		c.dirty = true
+		c.loop.dirty = append(c.loop.dirty, c)
 	}
 }
 
@@ -107,120 +107,120 @@ func (s *outboundConn) markDirty() {
 // are more, which are not copied to the connection before it is rid of what it has: that
 // is less than netloop.SoftOutput always, else it would not read. Two nodes that do not read what the other answers because that does
 // not read what they ask would wait for ever.
-func (s *outboundConn) send() (more bool) {
-	defer s.announce()
-	s.letGo()
-	for !s.closed && s.sent < len(s.out) {
-		if s.conn.Unsent() > 0 {
+func (c *outboundConn) flush() (more bool) {
+	defer c.publishLoad()
+	c.releaseGated()
+	for !c.closed && c.sent < len(c.out) {
+		if c.conn.Unsent() > 0 {
 			return true
 		}
-		some := s.out[s.sent:min(len(s.out), s.sent+netloop.SoftOutput-1)]
-		s.sent += len(some)
-		s.conn.BorrowBuffer()
-		s.conn.W.Raw(some)
-		s.conn.Flush()
+		chunk := c.out[c.sent:min(len(c.out), c.sent+netloop.SoftOutputLimit-1)]
+		c.sent += len(chunk)
+		c.conn.BorrowBuffer()
+		c.conn.W.Raw(chunk)
+		c.conn.Flush()
 	}
-	s.renew()
+	c.resetOutput()
 	return false
 }
 
 // compact releases the memory of sent frames, in case the stream always has more to send.
-func (s *outboundConn) compact() {
-	if s.sent > keptOut && s.sent > len(s.out)/2 {
-		s.out = bulk.Append(nil, s.out[s.sent:])
-		s.sent, s.torn = 0, true
+func (c *outboundConn) compact() {
+	if c.sent > maxRetainedOutput && c.sent > len(c.out)/2 {
+		c.out = bulk.Append(nil, c.out[c.sent:])
+		c.sent, c.midFrame = 0, true
 	}
 }
 
 // keptOut is the largest buffer of frames that is kept between turns.
-const keptOut = 4 << 20
+const maxRetainedOutput = 4 << 20
 
 // frame adds a frame, on the loop.
-func (s *outboundConn) frame(k kind, id uint64, content []byte) {
-	out, start := begin(s.out, k, id)
-	s.out = append(out, content...)
-	s.finish(start)
+func (c *outboundConn) writeFrame(k frameKind, id uint64, content []byte) {
+	out, start := beginFrame(c.out, k, id)
+	c.out = append(out, content...)
+	c.endFrame(start)
 }
 
 // post posts a frame to the stream's loop, which owns content from then on. It may be called from any
 // goroutine. It is false if the stream has ended, or is crammed.
-func (s *outboundConn) post(k kind, id uint64, content []byte) bool {
-	return s.leave(message{kind: k, id: id, content: content})
+func (c *outboundConn) post(k frameKind, id uint64, content []byte) bool {
+	return c.enqueue(postedFrame{kind: k, id: id, content: content})
 }
 
 // crammed tells whether too much waits for a frame of this kind to be posted. What the loop has taken counts too, or it would pile up there. Only
 // messages give way to one large frame, as a saga would fail for it. The caller holds s.mu.
-func (s *outboundConn) crammed(k kind) bool {
-	most := int64(maxPosted)
-	if k != kindTell {
-		most += MaxFrame
+func (c *outboundConn) postQueueFull(k frameKind) bool {
+	limit := int64(maxPosted)
+	if k != kindMessage {
+		limit += MaxFrame
 	}
-	return s.bytes > maxPosted || int64(s.bytes)+s.waiting.Load() > most
+	return c.postedBytes > maxPosted || int64(c.postedBytes)+c.unsentBytes.Load() > limit
 }
 
-func (s *outboundConn) leave(l message) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.over || s.crammed(l.kind) {
+func (c *outboundConn) enqueue(l postedFrame) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.postsClosed || c.postQueueFull(l.kind) {
 		return false
 	}
-	s.posted = append(s.posted, l)
-	s.bytes += len(l.content) + maxHead
-	if !s.called {
-		s.called = true
-		s.conn.PostLoop(s.takePosted)
+	c.posted = append(c.posted, l)
+	c.postedBytes += len(l.content) + maxHeader
+	if !c.flushScheduled {
+		c.flushScheduled = true
+		c.conn.PostLoop(c.writePosted)
 	}
 	return true
 }
 
 // collect removes and returns what was posted.
-func (s *outboundConn) collect() []message {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	posted := s.posted
-	s.open.Add(int64(len(posted)))
-	s.waiting.Add(int64(s.bytes))
-	s.posted, s.bytes, s.called = nil, 0, false
+func (c *outboundConn) dequeueAll() []postedFrame {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	posted := c.posted
+	c.inFlight.Add(int64(len(posted)))
+	c.unsentBytes.Add(int64(c.postedBytes))
+	c.posted, c.postedBytes, c.flushScheduled = nil, 0, false
 	return posted
 }
 
-func (s *outboundConn) takePosted() {
-	if s.closed {
+func (c *outboundConn) writePosted() {
+	if c.closed {
 		return // Closed has handled what was posted
 	}
-	for _, l := range s.collect() {
-		if l.asker == nil {
-			s.frame(l.kind, l.id, l.content)
+	for _, l := range c.dequeueAll() {
+		if l.handler == nil {
+			c.writeFrame(l.kind, l.id, l.content)
 			continue
 		}
-		out, start := s.beginRequest(l.kind, l.asker, l.ticket, l.generation)
-		s.out = seal(append(out, l.content...), start)
-		s.markDirty()
+		out, start := c.beginRequest(l.kind, l.handler, l.ticket, l.generation)
+		c.out = finishOrSplit(append(out, l.content...), start)
+		c.markDirty()
 	}
 }
 
 // Data implements netloop.Session: it handles the peer's replies and answers.
-func (s *outboundConn) Data(in []byte) (consumed int) {
+func (c *outboundConn) Data(in []byte) (consumed int) {
 	defer func() {
-		s.announce()
+		c.publishLoad()
 		if p := recover(); p != nil {
-			s.net.recovered(p)
-			s.conn.Close()
+			c.net.reportPanic(p)
+			c.conn.Close()
 		}
 	}()
-	if s.large.Active() && !s.passed(s.large.take(s.conn, s.take)) {
+	if c.large.Active() && !c.checkError(c.large.deliver(c.conn, c.handleFrame)) {
 		return 0
 	}
-	for !s.large.Active() && !s.conn.Closing() && !s.retired() {
-		f, n, err := next(in[consumed:], MaxFrame)
+	for !c.large.Active() && !c.conn.Closing() && !c.closeIfDrained() {
+		f, n, err := parseFrame(in[consumed:], MaxFrame)
 		if err == nil && n > 0 {
-			err = s.take(&f)
+			err = c.handleFrame(&f)
 		}
-		if !s.passed(err) {
+		if !c.checkError(err) {
 			return consumed
 		}
 		if n == 0 {
-			return consumed + s.large.lift(s.conn, in[consumed:], MaxFrame)
+			return consumed + c.large.start(c.conn, in[consumed:], MaxFrame)
 		}
 		consumed += n
 	}
@@ -228,72 +228,72 @@ func (s *outboundConn) Data(in []byte) (consumed int) {
 }
 
 // passed closes the connection if there is an error.
-func (s *outboundConn) passed(err error) bool {
+func (c *outboundConn) checkError(err error) bool {
 	if err == nil {
 		return true
 	}
-	s.net.refuse(s.conn.Remote, err)
-	s.conn.Close()
+	c.net.refuse(c.conn.Remote, err)
+	c.conn.Close()
 	return false
 }
 
 // goodbye is how long a peer that has left may take for its last answers.
-const goodbye = time.Second
+const drainTimeout = time.Second
 
 // retire makes the stream end when no request is in flight.
-func (s *outboundConn) retire() {
-	s.retiring = true
-	if !s.retired() {
-		time.AfterFunc(goodbye, func() { s.conn.Post(s.conn.Close) })
+func (c *outboundConn) drain() {
+	c.draining = true
+	if !c.closeIfDrained() {
+		time.AfterFunc(drainTimeout, func() { c.conn.Post(c.conn.Close) })
 	}
 }
 
 // retired ends a stream that is retiring, if its time has come.
-func (s *outboundConn) retired() bool {
-	if !s.retiring || s.asked.len() > 0 {
+func (c *outboundConn) closeIfDrained() bool {
+	if !c.draining || c.pending.len() > 0 {
 		return false
 	}
-	s.mu.Lock()
-	posted := len(s.posted) > 0
-	s.mu.Unlock()
+	c.mu.Lock()
+	posted := len(c.posted) > 0
+	c.mu.Unlock()
 	if posted {
 		return false
 	}
-	s.conn.Close()
+	c.conn.Close()
 	return true
 }
 
-func (s *outboundConn) take(f *frame) error {
+func (c *outboundConn) handleFrame(f *frame) error {
 	switch f.kind {
 	case kindReply:
-		q, ok := s.asked.take(f.id)
+		q, ok := c.pending.remove(f.id)
 		if !ok {
 			return errFrame
 		}
-		q.asker.Replied(q.ticket, f.content)
+		q.handler.Replied(q.ticket, f.content)
 	case kindRefused, kindDeferred:
-		generation, request, ok := takeUint(f.content, true)
+		generation, request, ok := readUvarint(f.content, true)
 		if !ok {
 			return errFrame
 		}
-		q, ok := s.asked.take(f.id)
+		q, ok := c.pending.remove(f.id)
 		if !ok {
 			return errFrame
 		}
 		if f.kind == kindDeferred {
-			q.asker.Deferred(q.ticket, request)
+			q.handler.Deferred(q.ticket, request)
 			break
 		}
-		s.generation.CompareAndSwap(generation, generation+1)
-		q.asker.Refused(q.ticket, request)
+		c.generation.CompareAndSwap(generation, generation+1)
+		q.handler.Refused(q.ticket, request)
 	case kindSagaResponse:
-		return s.net.handleSagaResponse(f.content, s.loop)
+		return c.net.handleSagaResponse(f.content, c.loop)
 	case kindPart:
-		return s.parts.add(f, s.take)
-	case kindRider:
-		return s.net.hear(s.to, f.content, nil)
-	case kindTold:
-		s.net.told(s, f.id, f.content)
+		return c.parts.add(f, c.handleFrame)
+	case kindPiggyback:
+		return c.net.dispatch(c.to, f.content, nil)
+	case kindQueryResponse:
+		c.net.handleQueryResponse(c, f.id, f.content)
 	default:
 		return errFrame
 	}
@@ -301,41 +301,41 @@ func (s *outboundConn) take(f *frame) error {
 }
 
 // answered takes an answer of a participant, on a loop.
-func (n *Net) handleSagaResponse(content []byte, on *Loop) error {
+func (n *Network) handleSagaResponse(content []byte, on *Loop) error {
 	a := &on.response
 	err := wire.ParseSagaResponseInto(a, content, n.env.Slots.Shards())
 	if err == nil {
-		n.sagas.TakeOn(on, a)
+		n.sagas.HandleResponseOn(on, a)
 	}
 	a.Out, a.Key = nil, nil
 	return err
 }
 
 // Closed implements netloop.Session.
-func (s *outboundConn) Closed() {
-	s.closed = true
-	s.large.Drop()
-	s.mu.Lock()
-	s.over = true
-	s.mu.Unlock()
-	posted := s.collect()
-	if s.loop.conns[s.to] == s {
-		delete(s.loop.conns, s.to)
+func (c *outboundConn) Closed() {
+	c.closed = true
+	c.large.Release()
+	c.mu.Lock()
+	c.postsClosed = true
+	c.mu.Unlock()
+	posted := c.dequeueAll()
+	if c.loop.conns[c.to] == c {
+		delete(c.loop.conns, c.to)
 	}
-	s.net.broken(s)
-	if s.net.Riders != nil && !s.retiring {
-		s.net.Riders.Missed(s.to)
+	c.net.removeConn(c)
+	if c.net.Piggybacker != nil && !c.draining {
+		c.net.Piggybacker.InboundLost(c.to)
 	}
-	list := s.asked.all()
-	requests := s.again(list)
+	list := c.pending.drain()
+	requests := c.retryableRequests(list)
 	for _, q := range list {
-		q.asker.Unknown(q.ticket, requests[q.id])
+		q.handler.Unknown(q.ticket, requests[q.id])
 	}
 	// What was not even sent is not taken back either: its client's later commands may
 	// have gone over the next stream.
 	for _, l := range posted {
-		if l.asker != nil {
-			l.asker.Unknown(l.ticket, nil)
+		if l.handler != nil {
+			l.handler.Unknown(l.ticket, nil)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // stepsOf tells by ID which commands of the table shards carry out. Only these can
 // be steps of an order.
-func stepsOf(table *command.Table) []bool {
+func stepCommands(table *command.Table) []bool {
 	specs := map[*command.Spec]bool{}
 	for _, c := range shard.Commands() {
 		specs[c.Spec] = true
@@ -25,11 +25,11 @@ func stepsOf(table *command.Table) []bool {
 
 // suits tells whether all of an order is for the shards that it names: a key of another one
 // would be looked for where it cannot be.
-func (n *Net) suits(o *engine.SagaRequest) bool {
+func (n *Network) validSagaRequest(o *engine.SagaRequest) bool {
 	return !slices.ContainsFunc(o.Work, func(w engine.Work) bool { return !n.validShardWork(&w) })
 }
 
-func (n *Net) validShardWork(w *engine.Work) bool {
+func (n *Network) validShardWork(w *engine.Work) bool {
 	if w.Shard >= len(n.env.Shards) {
 		return false
 	}

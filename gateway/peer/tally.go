@@ -9,23 +9,23 @@ import (
 
 // Tally asks another node for its tally. The asker gets the answer for ReadTally, which is never Refused. It is false if
 // nothing was sent, as the loop has no stream of its own.
-func (l *Loop) Tally(to directory.MemberNumber, asker Asker, ticket uint64) bool {
+func (l *Loop) RequestKeyCounts(to directory.MemberNumber, handler ReplyHandler, ticket uint64) bool {
 	s := l.conns[to]
 	if s == nil || s.loop != l || s.full() {
 		return false
 	}
-	out, start := s.beginRequest(kindTally, asker, ticket, s.generation.Load())
+	out, start := s.beginRequest(kindKeyCounts, handler, ticket, s.generation.Load())
 	s.out = out
-	finish(s.out, start)
+	finishFrame(s.out, start)
 	s.markDirty()
 	return true
 }
 
 // tally answers with the directory's epoch and the tally, or with nothing if that cannot be read just now.
-func (s *serving) tally(f *frame) {
-	out, start := begin(s.conn.W.Buf, kindReply, f.id)
-	epoch := s.net.env.Topology.Load().Epoch
-	if v, ok := s.net.env.Tally.Snapshot(); ok && !s.fenced {
+func (c *inboundConn) handleKeyCounts(f *frame) {
+	out, start := beginFrame(c.conn.W.Buf, kindReply, f.id)
+	epoch := c.net.env.Topology.Load().Epoch
+	if v, ok := c.net.env.Tally.Snapshot(); ok && !c.fenced {
 		out = binary.AppendUvarint(out, epoch)
 		out = binary.AppendUvarint(out, uint64(v.Open))
 		out = binary.AppendUvarint(out, v.Changes)
@@ -33,13 +33,13 @@ func (s *serving) tally(f *frame) {
 			out = binary.AppendUvarint(out, uint64(n))
 		}
 	}
-	s.conn.W.Buf = out
-	s.conn.Await()
-	s.finish(start)
+	c.conn.W.Buf = out
+	c.conn.AwaitCommit()
+	c.endFrame(start)
 }
 
 // ReadTally reads an answer to Tally; ok is false if the node could not tell.
-func ReadTally(b []byte) (v engine.KeyCounts, epoch uint64, ok bool) {
+func ParseKeyCounts(b []byte) (v engine.KeyCounts, epoch uint64, ok bool) {
 	next := func() (n uint64) {
 		size := 0
 		if n, size = binary.Uvarint(b); size <= 0 {

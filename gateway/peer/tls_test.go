@@ -49,7 +49,7 @@ func newAuthority(t *testing.T) transport.KeyPair {
 
 // encrypted makes a node's streams those of an authority.
 func encrypted(c *transport.TLS) func(*Options) {
-	return func(o *Options) { o.Client, o.Server = c.ClientConfig, c.ServerConfig() }
+	return func(o *Options) { o.ClientTLS, o.ServerTLS = c.ClientConfig, c.ServerConfig() }
 }
 
 func TestTLS(t *testing.T) {
@@ -103,21 +103,21 @@ func TestTLSStrangers(t *testing.T) {
 	plain.send(greeting(n, d, 2, 1).append(nil, kindHello))
 	plain.closed()
 	c := tls.Client(dialUnauthenticated(t, n).Conn, &tls.Config{InsecureSkipVerify: true})
-	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err == nil {
 		t.Error("welcome without a certificate")
 	}
 	c = tls.Client(dialUnauthenticated(t, n).Conn, other.ClientConfig("127.0.0.1"))
-	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err == nil {
 		t.Error("another authority's node is satisfied")
 	}
 	config := other.ClientConfig("127.0.0.1")
 	config.InsecureSkipVerify = true
 	c = tls.Client(dialUnauthenticated(t, n).Conn, config)
-	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err == nil {
 		t.Error("welcome with another authority's certificate")
 	}
 	c = tls.Client(dialUnauthenticated(t, n).Conn, certified(t, authority).ClientConfig("127.0.0.1"))
-	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err == nil {
 		t.Error("a certificate is accepted without the cluster secret")
 	}
 	await(t, "five refusals", func() bool { return n.net.Refused() == before+5 })
@@ -132,7 +132,7 @@ func TestTLSStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.net.refusals.last.Store(0) // so that this is logged, whenever the last was
-	if err := greet(c, kindHello, h); err == nil || !strings.Contains(err.Error(), "it belongs to the cluster") {
+	if err := sendHello(c, kindHello, h); err == nil || !strings.Contains(err.Error(), "it belongs to the cluster") {
 		t.Error("another cluster: ", err)
 	}
 	found := false
@@ -174,7 +174,7 @@ func TestAcceptingGoesOn(t *testing.T) {
 	if err := authenticate(t, c, n); err != nil {
 		t.Fatal(err)
 	}
-	if err := greet(c, kindHello, greeting(n, d, 2, 1)); err != nil {
+	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err != nil {
 		t.Error(err)
 	}
 }

@@ -21,48 +21,48 @@ type Topic byte
 type Listener func(from directory.MemberNumber, content []byte, response func([]byte)) error
 
 // Listen sets the listener of a topic. It must be called before streams are opened.
-func (n *Net) Listen(t Topic, f Listener) {
-	if n.topics[t] != nil {
+func (n *Network) Listen(t Topic, f Listener) {
+	if n.listeners[t] != nil {
 		panic("peer: two listeners of topic " + string(rune(t)))
 	}
-	n.topics[t] = f
+	n.listeners[t] = f
 }
 
 // Ask sends a question. then is called once, on any goroutine, with the answer, or with false if there is
 // none within askPatience.
-func (n *Net) Ask(to directory.MemberNumber, t Topic, content []byte, then func(response []byte, ok bool)) {
-	s := n.any(to, 0)
+func (n *Network) Query(to directory.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool)) {
+	s := n.pickConn(to, 0)
 	if s == nil {
-		then(nil, false)
+		callback(nil, false)
 		return
 	}
-	id := n.asks.add(s, then)
-	giveUp := func() {
-		if q := n.asks.take(id); q != nil {
-			q.then(nil, false)
+	id := n.queries.add(s, callback)
+	fail := func() {
+		if q := n.queries.remove(id); q != nil {
+			q.callback(nil, false)
 		}
 	}
-	if !s.post(kindAsk, id, append([]byte{byte(t)}, content...)) {
-		giveUp()
+	if !s.post(kindQuery, id, append([]byte{byte(t)}, content...)) {
+		fail()
 		return
 	}
-	time.AfterFunc(queryTimeout, giveUp)
+	time.AfterFunc(queryTimeout, fail)
 }
 
-var errSilent = errors.New("its node does not answer")
+var errNoResponse = errors.New("its node does not answer")
 
 // Await is Ask for a goroutine that waits for the answer.
-func Await(ctx context.Context, n *Net, to directory.MemberNumber, t Topic, question []byte) ([]byte, error) {
-	type told struct {
+func QueryAndWait(ctx context.Context, n *Network, to directory.MemberNumber, t Topic, query []byte) ([]byte, error) {
+	type result struct {
 		answer []byte
 		ok     bool
 	}
-	responses := make(chan told, 1)
-	n.Ask(to, t, question, func(response []byte, ok bool) { responses <- told{response, ok} })
+	responses := make(chan result, 1)
+	n.Query(to, t, query, func(response []byte, ok bool) { responses <- result{response, ok} })
 	select {
 	case a := <-responses:
 		if !a.ok {
-			return nil, errSilent
+			return nil, errNoResponse
 		}
 		return a.answer, nil
 	case <-ctx.Done():
@@ -74,88 +74,88 @@ func Await(ctx context.Context, n *Net, to directory.MemberNumber, t Topic, ques
 const queryTimeout = 5 * time.Second
 
 // asks are the questions that have no answer yet.
-type asks struct {
-	mu   sync.Mutex
-	last uint64
-	open map[uint64]*ask
+type queryTable struct {
+	mu      sync.Mutex
+	last    uint64
+	pending map[uint64]*pendingQuery
 }
 
-type ask struct {
-	over *outboundConn
-	then func([]byte, bool)
+type pendingQuery struct {
+	conn     *outboundConn
+	callback func([]byte, bool)
 }
 
-func (a *asks) add(over *outboundConn, then func([]byte, bool)) uint64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.open == nil {
-		a.open = map[uint64]*ask{}
+func (t *queryTable) add(conn *outboundConn, callback func([]byte, bool)) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.pending == nil {
+		t.pending = map[uint64]*pendingQuery{}
 	}
-	a.last++
-	a.open[a.last] = &ask{over, then}
-	return a.last
+	t.last++
+	t.pending[t.last] = &pendingQuery{conn, callback}
+	return t.last
 }
 
-func (a *asks) take(id uint64) *ask { return a.takeFrom(nil, id) }
+func (t *queryTable) remove(id uint64) *pendingQuery { return t.removeFrom(nil, id) }
 
 // takeFrom removes a question, if it was sent over this stream; nil: over any.
-func (a *asks) takeFrom(over *outboundConn, id uint64) *ask {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	q := a.open[id]
-	if q == nil || over != nil && q.over != over {
+func (t *queryTable) removeFrom(conn *outboundConn, id uint64) *pendingQuery {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	q := t.pending[id]
+	if q == nil || conn != nil && q.conn != conn {
 		return nil
 	}
-	delete(a.open, id)
+	delete(t.pending, id)
 	return q
 }
 
 // fail ends the questions that were sent over a stream that has broken.
-func (a *asks) fail(s *outboundConn) {
-	a.mu.Lock()
-	var failed []*ask
-	for id, q := range a.open {
-		if q.over == s {
+func (t *queryTable) failAll(s *outboundConn) {
+	t.mu.Lock()
+	var failed []*pendingQuery
+	for id, q := range t.pending {
+		if q.conn == s {
 			failed = append(failed, q)
-			delete(a.open, id)
+			delete(t.pending, id)
 		}
 	}
-	a.mu.Unlock()
+	t.mu.Unlock()
 	for _, q := range failed {
-		go q.then(nil, false)
+		go q.callback(nil, false)
 	}
 }
 
 // told handles an answer. It must arrive on the stream that the question was sent over.
-func (n *Net) told(by *outboundConn, id uint64, content []byte) {
-	if q := n.asks.takeFrom(by, id); q != nil {
-		q.then(append([]byte(nil), content...), true)
+func (n *Network) handleQueryResponse(conn *outboundConn, id uint64, content []byte) {
+	if q := n.queries.removeFrom(conn, id); q != nil {
+		q.callback(append([]byte(nil), content...), true)
 	}
 }
 
 // hear gives a message or a question to its listener.
-func (n *Net) hear(from directory.MemberNumber, content []byte, answer func([]byte)) error {
+func (n *Network) dispatch(from directory.MemberNumber, content []byte, respond func([]byte)) error {
 	if len(content) == 0 {
 		return errFrame
 	}
-	f := n.topics[Topic(content[0])]
+	f := n.listeners[Topic(content[0])]
 	if f == nil {
 		return fmt.Errorf("unknown topic %d", content[0])
 	}
-	return f(from, content[1:], answer)
+	return f(from, content[1:], respond)
 }
 
 // refusals counts what was refused, and logs it once a second at most.
-type refusals struct {
+type refusalLog struct {
 	logger *slog.Logger
 	count  atomic.Uint64
 	last   atomic.Int64 // Unix nanoseconds
 }
 
-func (r *refusals) add(remote string, why error) {
+func (r *refusalLog) add(remote string, reason error) {
 	n := r.count.Add(1)
 	now := time.Now().UnixNano()
 	if last := r.last.Load(); now-last > int64(time.Second) && r.last.CompareAndSwap(last, now) {
-		r.logger.Warn("refused a stream from another node", "remote", remote, "error", why, "refused so far", n)
+		r.logger.Warn("refused a stream from another node", "remote", remote, "error", reason, "refused so far", n)
 	}
 }

@@ -23,7 +23,7 @@ type topicKey struct {
 }
 
 // list is one message of interests, of which there may be more to come.
-type list struct {
+type interestUpdate struct {
 	flags       byte
 	incarnation uint64 // of the sender's process
 	serial      uint64 // of the message
@@ -32,34 +32,34 @@ type list struct {
 
 // What a list is.
 const (
-	listFirst byte = 1 << iota // what was known before is out of date once the last part is there
-	listWhole                  // a part of all that there is, not of what has changed
-	listLast                   // nothing is missing now
-	listWant                   // the sender knows nothing of the receiver's listeners
-	listEnd
+	updateFirst    byte = 1 << iota // what was known before is out of date once the last part is there
+	updateFull                      // a part of all that there is, not of what has changed
+	updateLast                      // nothing is missing now
+	updateWantFull                  // the sender knows nothing of the receiver's listeners
+	updateFlagsEnd
 )
 
-func (l *list) append(dst []byte) []byte {
+func (l *interestUpdate) append(dst []byte) []byte {
 	dst = append(dst, l.flags)
 	dst = binary.AppendUvarint(dst, l.incarnation)
 	dst = binary.AppendUvarint(dst, l.serial)
 	return append(dst, l.entries...)
 }
 
-func parseList(b []byte) (l list, err error) {
-	if len(b) == 0 || b[0] >= listEnd {
-		return list{}, errMalformed
+func parseInterestUpdate(b []byte) (l interestUpdate, err error) {
+	if len(b) == 0 || b[0] >= updateFlagsEnd {
+		return interestUpdate{}, errMalformed
 	}
 	l.flags, b = b[0], b[1:]
 	ok := true
-	l.incarnation, b, ok = takeUint(b, ok)
-	l.serial, b, ok = takeUint(b, ok)
+	l.incarnation, b, ok = readUvarint(b, ok)
+	l.serial, b, ok = readUvarint(b, ok)
 	l.entries = b
 	if ok {
 		ok = l.each(func(kind, []byte, uint32) {}) // so that it is taken as a whole or not
 	}
 	if !ok {
-		return list{}, errMalformed
+		return interestUpdate{}, errMalformed
 	}
 	return l, nil
 }
@@ -71,13 +71,13 @@ func appendEntry(dst []byte, key topicKey, count uint32) []byte {
 }
 
 // each calls f with each entry. It is false if they are malformed.
-func (l *list) each(f func(k kind, name []byte, count uint32)) bool {
+func (l *interestUpdate) each(f func(k kind, name []byte, count uint32)) bool {
 	for b := l.entries; len(b) > 0; {
 		k, ok := kind(b[0]), true
 		var count, size uint64
-		count, b, ok = takeUint(b[1:], ok)
-		size, b, ok = takeUint(b, ok)
-		if !ok || k >= kinds || count > 1<<32-1 || size > uint64(len(b)) {
+		count, b, ok = readUvarint(b[1:], ok)
+		size, b, ok = readUvarint(b, ok)
+		if !ok || k >= numKinds || count > 1<<32-1 || size > uint64(len(b)) {
 			return false
 		}
 		f(k, b[:size], uint32(count))
@@ -86,7 +86,7 @@ func (l *list) each(f func(k kind, name []byte, count uint32)) bool {
 	return true
 }
 
-func takeUint(b []byte, ok bool) (uint64, []byte, bool) {
+func readUvarint(b []byte, ok bool) (uint64, []byte, bool) {
 	if !ok {
 		return 0, nil, false
 	}
@@ -104,10 +104,10 @@ func appendMessage(dst []byte, k kind, name, message []byte) []byte {
 }
 
 func parseMessage(b []byte) (k kind, name, message []byte, err error) {
-	if len(b) == 0 || kind(b[0]) >= kinds || kind(b[0]) == pattern {
+	if len(b) == 0 || kind(b[0]) >= numKinds || kind(b[0]) == patternKind {
 		return 0, nil, nil, errMalformed
 	}
-	size, rest, ok := takeUint(b[1:], true)
+	size, rest, ok := readUvarint(b[1:], true)
 	if !ok || size > uint64(len(rest)) {
 		return 0, nil, nil, errMalformed
 	}

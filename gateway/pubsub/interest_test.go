@@ -22,7 +22,7 @@ func newPair(t *testing.T) *pair {
 	p := &pair{t, New(), New()}
 	p.from.incarnation, p.to.incarnation = 11, 22
 	p.to.server = &session.Server{Env: &saga.Env{}}
-	p.from.peers[2] = &peerNode{number: 2, incarnation: 22, told: told{anew: true}}
+	p.from.peers[2] = &peerNode{number: 2, incarnation: 22, outbound: outboundState{needsFull: true}}
 	p.forget()
 	return p
 }
@@ -33,7 +33,7 @@ func (p *pair) forget() {
 		p.to.removePeer(was)
 	}
 	p.to.peers[1] = &peerNode{number: 1, incarnation: 11}
-	p.to.reflect()
+	p.to.refreshUnfilteredPeers()
 }
 
 // listen changes who listens to a topic at the teller.
@@ -43,49 +43,49 @@ func (p *pair) listen(key topicKey, n int) {
 		if n == 0 {
 			return
 		}
-		t = p.from.topic(key.kind, key.name)
-		p.from.local[key.kind]++
+		t = p.from.addTopic(key.kind, key.name)
+		p.from.localTopics[key.kind]++
 	}
 	if t.subs = make([]*subscriber, n); n == 0 {
-		p.from.local[key.kind]--
-		p.from.release(t)
+		p.from.localTopics[key.kind]--
+		p.from.releaseTopic(t)
 	}
-	p.from.changed(key)
+	p.from.markDirty(key)
 }
 
 // next returns the next list as it travels, false if there is none.
-func (p *pair) next() (content []byte, through uint64, some bool) {
+func (p *pair) next() (content []byte, through uint64, mustSend bool) {
 	peer := p.from.peers[2]
-	if !peer.told.anew && len(peer.told.dirty) == 0 {
+	if !peer.outbound.needsFull && len(peer.outbound.dirty) == 0 {
 		return nil, 0, false
 	}
-	l, through := p.from.next(peer)
+	l, through := p.from.nextUpdate(peer)
 	return l.append(nil), through, true
 }
 
 func (p *pair) hear(content []byte) (taken bool) {
 	p.t.Helper()
-	l, err := parseList(content)
+	l, err := parseInterestUpdate(content)
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	return p.to.learn(p.to.peers[1], &l) == l.serial
+	return p.to.applyUpdate(p.to.peers[1], &l) == l.serial
 }
 
 // tell carries all lists over.
 func (p *pair) tell() {
 	p.t.Helper()
 	for tries := 0; ; tries++ {
-		content, through, some := p.next()
+		content, through, mustSend := p.next()
 		switch {
-		case !some:
+		case !mustSend:
 			return
 		case p.hear(content):
-			p.from.peers[2].told.ack(through)
+			p.from.peers[2].outbound.ack(through)
 		case tries > 3:
 			p.t.Fatal("the lists never come through")
 		default:
-			p.from.peers[2].told.restart()
+			p.from.peers[2].outbound.restart()
 		}
 	}
 }
@@ -94,18 +94,18 @@ func (p *pair) tell() {
 func (p *pair) same() {
 	p.t.Helper()
 	want, got := map[topicKey]int{}, map[topicKey]int{}
-	for k := range kinds {
+	for k := range numKinds {
 		for name, t := range p.from.topics[k] {
 			want[topicKey{k, name}] = len(t.subs)
 		}
 		for name, t := range p.to.topics[k] {
-			got[topicKey{k, name}] = t.count()
+			got[topicKey{k, name}] = t.subscriberCount()
 		}
 	}
 	if !maps.Equal(want, got) {
 		p.t.Fatalf("%v is known, %v is so", got, want)
 	}
-	if size := p.to.peers[1].heard.size; size != len(want) {
+	if size := p.to.peers[1].inbound.size; size != len(want) {
 		p.t.Fatalf("%d topics are counted, there are %d", size, len(want))
 	}
 	if n := p.to.listeners.Load(); n != int64(len(want)) {
@@ -117,10 +117,10 @@ func (p *pair) same() {
 			live++
 		}
 	}
-	if live != len(p.to.topics[pattern]) || len(p.to.patterns) > 2*live {
-		p.t.Fatalf("%d patterns, %d in order", len(p.to.topics[pattern]), len(p.to.patterns))
+	if live != len(p.to.topics[patternKind]) || len(p.to.patterns) > 2*live {
+		p.t.Fatalf("%d patterns, %d in order", len(p.to.topics[patternKind]), len(p.to.patterns))
 	}
-	if p.from.peers[2].told.acked != p.from.version {
+	if p.from.peers[2].outbound.acked != p.from.version {
 		p.t.Fatal("the teller does not know that all is told")
 	}
 }
@@ -140,33 +140,33 @@ func TestListsComeThrough(t *testing.T) {
 					p.hear(late[r.IntN(len(late))])
 				}
 			case 3:
-				if content, _, some := p.next(); some { // lost, or late: the teller does not know which
+				if content, _, mustSend := p.next(); mustSend { // lost, or late: the teller does not know which
 					late = append(late, content)
-					p.from.peers[2].told.restart()
+					p.from.peers[2].outbound.restart()
 				}
 			case 4:
-				content, through, some := p.next()
-				p.from.peers[2].told.restart() // a new stream
-				if some && p.hear(content) {
-					p.from.peers[2].told.ack(through)
+				content, through, mustSend := p.next()
+				p.from.peers[2].outbound.restart() // a new stream
+				if mustSend && p.hear(content) {
+					p.from.peers[2].outbound.ack(through)
 				}
-				if p.from.peers[2].told.acked != 0 {
+				if p.from.peers[2].outbound.acked != 0 {
 					t.Fatal("what went before the new stream counts")
 				}
 			case 5:
-				if content, through, some := p.next(); some && p.hear(content) {
-					p.from.peers[2].told.ack(through)
-				} else if some {
-					p.from.peers[2].told.restart()
+				if content, through, mustSend := p.next(); mustSend && p.hear(content) {
+					p.from.peers[2].outbound.ack(through)
+				} else if mustSend {
+					p.from.peers[2].outbound.restart()
 				}
 			default:
 				for range r.IntN(2000) / 10 {
-					key := topicKey{kind(r.IntN(int(commands))), fmt.Sprintf("topic %0*d", 1+r.IntN(300), r.IntN(100))}
+					key := topicKey{kind(r.IntN(int(monitorKind))), fmt.Sprintf("topic %0*d", 1+r.IntN(300), r.IntN(100))}
 					p.listen(key, r.IntN(3))
 				}
 			}
 		}
-		p.listen(topicKey{channel, "last"}, 1)
+		p.listen(topicKey{channelKind, "last"}, 1)
 		p.tell()
 		p.same()
 		for _, l := range late {
@@ -179,7 +179,7 @@ func TestListsComeThrough(t *testing.T) {
 // A peer whose list is not there yet, or has no room, gets everything.
 func TestUnknownPeerGetsEverything(t *testing.T) {
 	p := newPair(t)
-	targets := func() []target { list, _ := p.to.targets(nil, channel, []byte("x")); return list }
+	targets := func() []target { list, _ := p.to.appendTargets(nil, channelKind, []byte("x")); return list }
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 0}) {
 		t.Fatalf("sent to %v", got)
 	}
@@ -187,20 +187,20 @@ func TestUnknownPeerGetsEverything(t *testing.T) {
 	if got := targets(); len(got) != 0 {
 		t.Fatalf("sent to %v", got)
 	}
-	p.listen(topicKey{channel, "x"}, 3)
-	p.listen(topicKey{pattern, "x*"}, 2)
+	p.listen(topicKey{channelKind, "x"}, 3)
+	p.listen(topicKey{patternKind, "x*"}, 2)
 	p.tell()
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 5}) {
 		t.Fatalf("sent to %v", got)
 	}
-	p.to.peers[1].heard.size = maxInterests
-	p.listen(topicKey{channel, "too much"}, 1)
+	p.to.peers[1].inbound.size = maxInterests
+	p.listen(topicKey{channelKind, "too much"}, 1)
 	p.tell()
-	if got, _ := p.to.targets(nil, channel, []byte("too much")); len(got) != 1 {
+	if got, _ := p.to.appendTargets(nil, channelKind, []byte("too much")); len(got) != 1 {
 		t.Fatalf("sent to %v", got)
 	}
 	p.to.removePeer(p.to.peers[1])
-	p.to.reflect()
+	p.to.refreshUnfilteredPeers()
 	if got, n := targets(), p.to.listeners.Load(); len(got) != 0 || n != 0 {
 		t.Fatalf("sent to %v, %d want messages", got, n)
 	}
@@ -210,44 +210,44 @@ func TestUnknownPeerGetsEverything(t *testing.T) {
 func TestWhatPeerDoesNotTakeIsBounded(t *testing.T) {
 	p := newPair(t)
 	p.tell()
-	for i := range 3 * maxGone {
-		key := topicKey{channel, fmt.Sprint(i)}
+	for i := range 3 * maxPendingRemovals {
+		key := topicKey{channelKind, fmt.Sprint(i)}
 		p.listen(key, 1)
 		p.listen(key, 0)
-		if n := len(p.from.peers[2].told.dirty); n > maxGone+1 {
+		if n := len(p.from.peers[2].outbound.dirty); n > maxPendingRemovals+1 {
 			t.Fatalf("%d changes wait", n)
 		}
 	}
-	p.listen(topicKey{channel, "last"}, 1)
+	p.listen(topicKey{channelKind, "last"}, 1)
 	p.tell()
 	p.same()
 }
 
 func TestMalformedMessages(t *testing.T) {
-	l := list{flags: listFirst, incarnation: 1 << 60, serial: 300}
-	l.entries = appendEntry(appendEntry(nil, topicKey{pattern, "a*"}, 7), topicKey{channel, ""}, 0)
+	l := interestUpdate{flags: updateFirst, incarnation: 1 << 60, serial: 300}
+	l.entries = appendEntry(appendEntry(nil, topicKey{patternKind, "a*"}, 7), topicKey{channelKind, ""}, 0)
 	whole := l.append(nil)
 	for n := range whole {
-		if got, err := parseList(whole[:n]); err == nil && len(got.entries) != 0 && len(got.entries) != 5 {
+		if got, err := parseInterestUpdate(whole[:n]); err == nil && len(got.entries) != 0 && len(got.entries) != 5 {
 			t.Errorf("the first %d bytes are taken", n)
 		}
 	}
-	for _, bad := range [][]byte{nil, {listEnd}, {0, 1}, {0, 1, 1, byte(kinds), 1, 0}, {0, 1, 1, 0, 1, 2, 'x'}, {0, 1, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}} {
-		if _, err := parseList(bad); err == nil {
+	for _, bad := range [][]byte{nil, {updateFlagsEnd}, {0, 1}, {0, 1, 1, byte(numKinds), 1, 0}, {0, 1, 1, 0, 1, 2, 'x'}, {0, 1, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}} {
+		if _, err := parseInterestUpdate(bad); err == nil {
 			t.Errorf("%x is taken", bad)
 		}
 	}
-	message := appendMessage(nil, shardChannel, []byte("name"), []byte("text"))
-	if k, name, text, err := parseMessage(message); err != nil || k != shardChannel || string(name) != "name" || string(text) != "text" {
+	message := appendMessage(nil, shardChannelKind, []byte("name"), []byte("text"))
+	if k, name, text, err := parseMessage(message); err != nil || k != shardChannelKind || string(name) != "name" || string(text) != "text" {
 		t.Errorf("%d %q %q %v", k, name, text, err)
 	}
-	for _, bad := range [][]byte{nil, {0}, {byte(pattern), 0}, {9, 0}, message[:4], {0, 0x80}} {
+	for _, bad := range [][]byte{nil, {0}, {byte(patternKind), 0}, {9, 0}, message[:4], {0, 0x80}} {
 		if _, _, _, err := parseMessage(bad); err == nil {
 			t.Errorf("%x is taken", bad)
 		}
 	}
 	h := New()
-	if h.receiveInterest(1, whole, nil) == nil || h.receive(false)(1, message, func([]byte) {}) == nil {
+	if h.receiveInterest(1, whole, nil) == nil || h.peerListener(false)(1, message, func([]byte) {}) == nil {
 		t.Error("a question that is none, or a message that is a question, is taken")
 	}
 	var answer []byte
@@ -257,17 +257,17 @@ func TestMalformedMessages(t *testing.T) {
 }
 
 func FuzzList(f *testing.F) {
-	f.Add([]byte{listFirst | listWhole | listLast, 1, 1, 0, 1, 1, 'x'})
+	f.Add([]byte{updateFirst | updateFull | updateLast, 1, 1, 0, 1, 1, 'x'})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		l, err := parseList(b)
+		l, err := parseInterestUpdate(b)
 		if err != nil {
 			return
 		}
 		var names []string
 		p := newPair(t)
-		p.to.learn(p.to.peers[1], &l)
+		p.to.applyUpdate(p.to.peers[1], &l)
 		l.each(func(_ kind, name []byte, _ uint32) { names = append(names, string(name)) })
-		for k := range kinds {
+		for k := range numKinds {
 			for name := range p.to.topics[k] {
 				if !slices.Contains(names, name) {
 					t.Fatalf("%q came from nowhere", name)

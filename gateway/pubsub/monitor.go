@@ -32,31 +32,31 @@ var monitorSpec = command.Spec{
 const errMonitorInMulti reply.Error = "ERR MONITOR isn't allowed for DENY BLOCKING client"
 
 // monitored is the first byte of what clients in MONITOR get.
-const monitored = '+'
+const monitorLinePrefix = '+'
 
 func monitor(s *session.Session, r *session.LocalCall) {
-	h, start, d := of(s), len(r.Out.Buf), s.Server.Env.Topology.Load()
+	h, start, d := hubOf(s), len(r.Out.Buf), s.Server.Env.Topology.Load()
 	switch {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
 	case s.Monitors: // Redis does not answer a second time
-	case slices.ContainsFunc(s.Server.Others(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, monitorSpec.Number) }):
+	case slices.ContainsFunc(s.Server.Peers(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, monitorSpec.Number) }):
 		r.Out.Error(saga.ErrUnsupported)
 	default:
-		h.subscribe(s, commands, nil)
+		h.subscribe(s, monitorKind, nil)
 		r.Out.OK()
-		h.keep(s, r, h.subscriber(s), start)
+		h.finishReplies(s, r, h.subscriber(s), start)
 	}
 }
 
 // Show implements session.Hub.
-func (h *Hub) Show(by *session.Session, db int, args [][]byte) {
+func (h *Hub) FeedMonitors(by *session.Session, db int, args [][]byte) {
 	now, from, to := time.Now(), "lua", sender(h.server.PeerNet)
 	if by != nil {
 		from, to = by.Conn.Remote, h.senderOf(by)
 	}
-	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]", monitored, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, from)
-	h.send(topicEvent, commands, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, to)
+	line := fmt.Appendf(nil, "%c%d.%06d [%d %s]", monitorLinePrefix, now.Unix(), now.Nanosecond()/int(time.Microsecond), db, from)
+	h.send(topicEvent, monitorKind, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, to)
 }
 
 // maxMonitoredBytes is how many bytes of a command MONITOR shows. Quoting can quadruple them, and the line is sent to
@@ -80,12 +80,12 @@ func appendMonitoredArgs(line []byte, args [][]byte) []byte {
 }
 
 // local returns how many clients of this node want to hear from others.
-func (t *topic) local() (n int) {
-	if t.kind != commands {
+func (t *topic) advertisedCount() (n int) {
+	if t.kind != monitorKind {
 		return len(t.subs)
 	}
 	for _, sub := range t.subs {
-		if !sub.s.Port.Cluster {
+		if !sub.s.Port.ClusterMode {
 			n++
 		}
 	}

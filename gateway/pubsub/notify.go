@@ -10,18 +10,18 @@ import (
 
 // maxNotes is how many keyspace events may wait to be published. A shard that makes one more
 // publishes them itself: so it slows down, and their memory is bounded.
-const maxNotes = 1 << 16
+const maxQueuedEvents = 1 << 16
 
 // notes are keyspace events that wait to be published.
-type notes struct {
+type eventQueue struct {
 	// some tells that events wait or are just being published.
-	some       atomic.Bool
+	pending    atomic.Bool
 	mu         sync.Mutex
-	list       []note
+	events     []keyspaceEvent
 	publishing sync.Mutex // held while events are published
 }
 
-type note struct {
+type keyspaceEvent struct {
 	db         int
 	event, key string
 }
@@ -32,33 +32,33 @@ func (h *Hub) Notify(db int, _ engine.Class, event string, key []byte) {
 	if h.listeners.Load() == 0 {
 		return
 	}
-	h.notes.mu.Lock()
-	h.notes.list = append(h.notes.list, note{db, event, string(key)})
-	full := len(h.notes.list) >= maxNotes
-	first := h.notes.some.CompareAndSwap(false, true)
-	h.notes.mu.Unlock()
+	h.events.mu.Lock()
+	h.events.events = append(h.events.events, keyspaceEvent{db, event, string(key)})
+	full := len(h.events.events) >= maxQueuedEvents
+	first := h.events.pending.CompareAndSwap(false, true)
+	h.events.mu.Unlock()
 	switch {
 	case full:
-		h.flush()
+		h.flushEvents()
 	case first:
-		go h.flush()
+		go h.flushEvents()
 	}
 }
 
 // flush publishes the events that wait. When it returns, all events queued before the call have
 // been sent to their listeners.
-func (h *Hub) flush() {
-	if !h.notes.some.Load() {
+func (h *Hub) flushEvents() {
+	if !h.events.pending.Load() {
 		return
 	}
-	h.notes.publishing.Lock()
-	defer h.notes.publishing.Unlock()
+	h.events.publishing.Lock()
+	defer h.events.publishing.Unlock()
 	for {
-		h.notes.mu.Lock()
-		list := h.notes.list
-		h.notes.list = nil
-		h.notes.some.Store(len(list) > 0)
-		h.notes.mu.Unlock()
+		h.events.mu.Lock()
+		list := h.events.events
+		h.events.events = nil
+		h.events.pending.Store(len(list) > 0)
+		h.events.mu.Unlock()
 		if len(list) == 0 {
 			return
 		}
@@ -67,18 +67,18 @@ func (h *Hub) flush() {
 		for i := range list {
 			n := &list[i]
 			if flags&engine.NotifyKeyspace != 0 {
-				name = n.channel(name[:0], "__keyspace@", n.key)
-				h.send(topicEvent, channel, name, []byte(n.event), nil, h.server.PeerNet)
+				name = n.appendChannel(name[:0], "__keyspace@", n.key)
+				h.send(topicEvent, channelKind, name, []byte(n.event), nil, h.server.PeerNet)
 			}
 			if flags&engine.NotifyKeyevent != 0 {
-				name = n.channel(name[:0], "__keyevent@", n.event)
-				h.send(topicEvent, channel, name, []byte(n.key), nil, h.server.PeerNet)
+				name = n.appendChannel(name[:0], "__keyevent@", n.event)
+				h.send(topicEvent, channelKind, name, []byte(n.key), nil, h.server.PeerNet)
 			}
 		}
 	}
 }
 
-func (n *note) channel(b []byte, prefix, name string) []byte {
+func (n *keyspaceEvent) appendChannel(b []byte, prefix, name string) []byte {
 	b = strconv.AppendInt(append(b, prefix...), int64(n.db), 10)
 	return append(append(b, "__:"...), name...)
 }
@@ -89,5 +89,5 @@ var _ engine.Effects = (*Hub)(nil)
 func (h *Hub) Announce(name, message string) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	h.deliverHere(channel, []byte(name), []byte(message), nil, false)
+	h.deliverLocal(channelKind, []byte(name), []byte(message), nil, false)
 }

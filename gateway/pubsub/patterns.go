@@ -39,14 +39,14 @@ func (q *searchQuota) add(p []byte, sign int) {
 }
 
 // patternRefusal returns why a client may not subscribe to the patterns, or "" if it may. It runs on the client's loop.
-func (h *Hub) patternRefusal(s *session.Session, patterns [][]byte) reply.Error {
+func (h *Hub) checkPatterns(s *session.Session, patterns [][]byte) reply.Error {
 	if slices.ContainsFunc(patterns, glob.TooComplex) {
 		return reply.ErrPatternTooComplex
 	}
 	var quota searchQuota
 	var subscribed map[string]uint64
 	if sub := h.subscriber(s); sub != nil {
-		quota, subscribed = sub.quota, sub.topics[pattern]
+		quota, subscribed = sub.quota, sub.topics[patternKind]
 	}
 	seen := map[string]bool{}
 	for _, p := range patterns {
@@ -63,15 +63,15 @@ func (h *Hub) patternRefusal(s *session.Session, patterns [][]byte) reply.Error 
 
 // matchHere appends to list the patterns that match a channel name and have subscribers on this node. If that exceeds
 // the budget, heavy holds the subscribers whose patterns were not all matched. The caller holds the lock.
-func (h *Hub) matchHere(list []*topic, name []byte) (matched []*topic, heavy []*subscriber, steps int) {
+func (h *Hub) matchLocal(list []*topic, name []byte) (matched []*topic, overBudget []*subscriber, steps int) {
 	budget := matchBudget(name)
 	for _, t := range h.patterns {
 		if len(t.subs) > 0 && t.glob.Match(name, &budget) {
 			list = append(list, t)
 		}
 		if budget < 0 {
-			matched, heavy = h.matchFairly(name)
-			return matched, heavy, 2 * matchBudget(name)
+			matched, overBudget = h.matchFairly(name)
+			return matched, overBudget, 2 * matchBudget(name)
 		}
 	}
 	return list, nil, matchBudget(name) - budget
@@ -85,17 +85,17 @@ type unmatched struct {
 
 // matchFairly starts over with a new budget, which it divides among the users, and each user's share among that user's
 // connections. A user therefore gains nothing by opening more connections.
-func (h *Hub) matchFairly(name []byte) (matched []*topic, heavy []*subscriber) {
+func (h *Hub) matchFairly(name []byte) (matched []*topic, overBudget []*subscriber) {
 	users := map[string][]*unmatched{}
 	for _, sub := range h.sessions {
-		if len(sub.topics[pattern]) > 0 && !sub.gone() {
-			users[sub.user] = append(users[sub.user], &unmatched{sub, slices.Collect(maps.Keys(sub.topics[pattern]))})
+		if len(sub.topics[patternKind]) > 0 && !sub.isClosed() {
+			users[sub.user] = append(users[sub.user], &unmatched{sub, slices.Collect(maps.Keys(sub.topics[patternKind]))})
 		}
 	}
 	decided := map[*topic]bool{}
 	matchConnection := func(u *unmatched, budget *int) bool {
 		for ; len(u.patterns) > 0; u.patterns = u.patterns[1:] {
-			t := h.topics[pattern][u.patterns[0]]
+			t := h.topics[patternKind][u.patterns[0]]
 			if decided[t] {
 				continue
 			}
@@ -110,21 +110,21 @@ func (h *Hub) matchFairly(name []byte) (matched []*topic, heavy []*subscriber) {
 		return true
 	}
 	budget := matchBudget(name)
-	for _, user := range divide(slices.Collect(maps.Keys(users)), &budget, func(user string, share *int) bool {
-		users[user] = divide(users[user], share, matchConnection)
+	for _, user := range shareBudget(slices.Collect(maps.Keys(users)), &budget, func(user string, share *int) bool {
+		users[user] = shareBudget(users[user], share, matchConnection)
 		return len(users[user]) == 0
 	}) {
 		for _, u := range users[user] {
-			heavy = append(heavy, u.sub)
+			overBudget = append(overBudget, u.sub)
 		}
 	}
-	slices.SortFunc(matched, func(a, b *topic) int { return cmp.Compare(a.created, b.created) })
-	return matched, heavy
+	slices.SortFunc(matched, func(a, b *topic) int { return cmp.Compare(a.sequence, b.sequence) })
+	return matched, overBudget
 }
 
 // divide runs each job with an equal share of the budget, and then divides what is left among the unfinished jobs, for
 // as long as some job finishes. It returns the unfinished jobs, which are those that need the most.
-func divide[J any](jobs []J, budget *int, run func(job J, share *int) (finished bool)) []J {
+func shareBudget[J any](jobs []J, budget *int, run func(job J, share *int) (finished bool)) []J {
 	for before := 0; len(jobs) > 0 && len(jobs) != before && *budget > 0; {
 		before = len(jobs)
 		share := *budget / len(jobs)

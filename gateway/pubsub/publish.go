@@ -48,12 +48,12 @@ var spublishSpec = command.Spec{
 // out once that is committed; who will get it is counted at once.
 func publish(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
-		h, name, message := of(s), r.Args[1], r.Args[2]
-		if why := h.refusal(k, name, message); why != "" && s.Link.Is(session.RoleMaster) {
+		h, name, message := hubOf(s), r.Args[1], r.Args[2]
+		if reason := h.checkPublish(k, name, message); reason != "" && s.Link.Is(session.RoleUpstream) {
 			r.Out.Int(0) // an error would end the import from the upstream server that relayed the message
 			return
-		} else if why != "" {
-			r.Out.Error(why)
+		} else if reason != "" {
+			r.Out.Error(reason)
 			return
 		}
 		if f := s.Server.Feed; f != nil && f.Active() {
@@ -68,9 +68,9 @@ func publish(k kind) session.LocalHandler {
 			}
 			return
 		}
-		n, some := h.receivers(k, name)
+		n, mustSend := h.countReceivers(k, name)
 		r.Out.Int(int64(n))
-		if some {
+		if mustSend {
 			name, message = bytes.Clone(name), bytes.Clone(message)
 			r.Tx.Defer(func() { h.publish(k, name, message, nil, h.senderOf(s)) })
 		}
@@ -84,12 +84,12 @@ const errFanOut reply.Error = "ERR the copies of this message for all its subscr
 const minCheckedMessage = 4 << 10
 
 // refusal returns why a client may not publish a message, or "" if it may.
-func (h *Hub) refusal(k kind, name, message []byte) reply.Error {
+func (h *Hub) checkPublish(k kind, name, message []byte) reply.Error {
 	if isSentinelChannel(name) {
 		return errSentinelChannel
 	}
 	if size := len(name) + len(message); size >= minCheckedMessage {
-		if n, _ := h.receivers(k, name); (n-1)*(size+messageFraming) > h.maxFanOut() {
+		if n, _ := h.countReceivers(k, name); (n-1)*(size+messageFraming) > h.maxFanOut() {
 			return errFanOut
 		}
 	}

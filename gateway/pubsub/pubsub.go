@@ -134,7 +134,7 @@ func channels(k kind) session.LocalHandler {
 		if refuseIfPartial(s, r) {
 			return
 		}
-		names := of(s).active(k, filter, s.Port.OfNode(r.Cmd))
+		names := hubOf(s).activeTopics(k, filter, s.Port.NodeScoped(r.Cmd))
 		r.Out.Array(len(names))
 		for _, name := range names {
 			r.Out.BulkString(name)
@@ -151,7 +151,7 @@ func numsub(k kind) session.LocalHandler {
 		r.Out.Array(2 * len(names))
 		for _, name := range names {
 			r.Out.Bulk(name)
-			r.Out.Int(int64(of(s).listening(k, name, s.Port.OfNode(r.Cmd))))
+			r.Out.Int(int64(hubOf(s).subscriberCount(k, name, s.Port.NodeScoped(r.Cmd))))
 		}
 	}
 }
@@ -160,26 +160,26 @@ func numpat(s *session.Session, r *session.LocalCall) {
 	if refuseIfPartial(s, r) {
 		return
 	}
-	r.Out.Int(int64(of(s).patternCount(s.Port.OfNode(r.Cmd))))
+	r.Out.Int(int64(hubOf(s).patternCount(s.Port.NodeScoped(r.Cmd))))
 }
 
 // refuseIfPartial writes an error, and returns true, if this node's view of the cluster's subscriptions may be out of
 // date. That is so while another node is suspected or has been unreachable for confirmPatience, because that node then
 // confirms subscriptions without waiting for this one.
 func refuseIfPartial(s *session.Session, r *session.LocalCall) bool {
-	if s.Port.OfNode(r.Cmd) {
+	if s.Port.NodeScoped(r.Cmd) {
 		return false
 	}
-	var unreachable session.Answers
-	for _, n := range s.Server.Others() {
+	var unreachable session.PeerReplies
+	for _, n := range s.Server.Peers() {
 		if peers := s.Server.PeerNet; peers.Suspected(n) || peers.UnreachableMillis(n) >= confirmTimeout.Milliseconds() {
-			unreachable = append(unreachable, session.Told{From: n})
+			unreachable = append(unreachable, session.PeerReply{From: n})
 		}
 	}
 	if len(unreachable) == 0 {
 		return false
 	}
-	r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + s.Server.Silent(unreachable) + ": its subscribers are not known"))
+	r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + s.Server.Unresponsive(unreachable) + ": its subscribers are not known"))
 	return true
 }
 

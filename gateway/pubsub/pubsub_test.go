@@ -25,7 +25,7 @@ const patience = 20 * time.Second
 func node(t *testing.T, portable bool) *gateway.Gateway {
 	t.Helper()
 	cfg := gateway.DefaultConfig()
-	cfg.Port, cfg.PortGiven, cfg.Loops, cfg.Portable, cfg.Shards = 0, true, 2, portable, 4
+	cfg.Port, cfg.PortExplicit, cfg.Loops, cfg.Portable, cfg.Shards = 0, true, 2, portable, 4
 	cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
 	g, err := gateway.Start(cfg)
 	if err != nil {

@@ -13,63 +13,63 @@ import (
 // hub, the queue by its own mutex.
 type subscriber struct {
 	s       *session.Session
-	box     *mailbox
-	topics  [kinds]map[string]uint64 // when it subscribed, as a count
+	mailbox *mailbox
+	topics  [numKinds]map[string]uint64 // when it subscribed, as a count
 	counter uint64
 	user    string // the name of the user at the last subscription
 	quota   searchQuota
 
-	mu    sync.Mutex
-	queue [][]byte // messages for the loop to write
-	bytes int64    // in queue
-	due   bool     // is in box.due
-	over  bool     // was disconnected, or has left
-	held  bool     // the queue waits for a reply that must be written first
-	soft  *time.Timer
+	mu             sync.Mutex
+	queue          [][]byte // messages for the loop to write
+	bytes          int64    // in queue
+	scheduled      bool     // is in box.due
+	closed         bool     // was disconnected, or has left
+	held           bool     // the queue waits for a reply that must be written first
+	softLimitTimer *time.Timer
 }
 
 func (sub *subscriber) add(k kind, name string) bool {
-	if _, there := sub.topics[k][name]; there {
+	if _, exists := sub.topics[k][name]; exists {
 		return false
 	}
 	if sub.topics[k] == nil {
 		sub.topics[k] = map[string]uint64{}
 	}
-	if k == pattern {
+	if k == patternKind {
 		sub.quota.add([]byte(name), 1)
 	}
 	sub.counter++
 	sub.s.SubBytes += len(name)
 	sub.topics[k][name] = sub.counter
-	sub.note(k)
+	sub.updateSessionCounts(k)
 	return true
 }
 
 func (sub *subscriber) remove(k kind, name string) bool {
-	if _, there := sub.topics[k][name]; !there {
+	if _, exists := sub.topics[k][name]; !exists {
 		return false
 	}
-	if k == pattern {
+	if k == patternKind {
 		sub.quota.add([]byte(name), -1)
 	}
 	delete(sub.topics[k], name)
 	sub.s.SubBytes -= len(name)
-	sub.note(k)
+	sub.updateSessionCounts(k)
 	return true
 }
 
 // note updates the session's counts. It is called on the session's loop.
-func (sub *subscriber) note(k kind) {
-	if k == commands {
+func (sub *subscriber) updateSessionCounts(k kind) {
+	if k == monitorKind {
 		sub.s.Monitors = len(sub.topics[k]) > 0
 		return
 	}
 	sub.s.SubKinds[k] = len(sub.topics[k])
-	sub.s.Subs = sub.total() - len(sub.topics[commands])
+	sub.s.Subs = sub.total() - len(sub.topics[monitorKind])
 }
 
 func (sub *subscriber) total() (n int) {
-	for k := range kinds {
+	for k := range numKinds {
 		n += len(sub.topics[k])
 	}
 	return n
@@ -89,23 +89,23 @@ func (sub *subscriber) names(k kind) []string {
 func (sub *subscriber) post(msg []byte, limit *session.OutputLimit) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.over {
+	if sub.closed {
 		return false
 	}
 	size := int64(len(msg)) + 1
-	before := sub.behind()
+	before := sub.backlog()
 	switch {
 	case limit.Hard > 0 && before+size >= limit.Hard:
-		sub.cut()
+		sub.disconnectLocked()
 		return false
 	case limit.Soft > 0 && before < limit.Soft && before+size >= limit.Soft:
-		sub.watch(limit)
+		sub.startSoftLimitTimer(limit)
 	}
 	sub.queue = append(sub.queue, msg)
 	sub.bytes += size
-	if !sub.due {
-		sub.due = true
-		sub.box.put(sub)
+	if !sub.scheduled {
+		sub.scheduled = true
+		sub.mailbox.schedule(sub)
 	}
 	return true
 }
@@ -114,65 +114,65 @@ func (sub *subscriber) post(msg []byte, limit *session.OutputLimit) bool {
 func (sub *subscriber) disconnect() {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if !sub.over {
-		sub.cut()
+	if !sub.closed {
+		sub.disconnectLocked()
 	}
 }
 
 // gone reports whether the subscriber was disconnected or has left.
-func (sub *subscriber) gone() bool {
+func (sub *subscriber) isClosed() bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	return sub.over
+	return sub.closed
 }
 
 // behind returns how many bytes the client has not taken.
-func (sub *subscriber) behind() int64 { return sub.bytes + sub.s.Conn.Unsent() }
+func (sub *subscriber) backlog() int64 { return sub.bytes + sub.s.Conn.Unsent() }
 
 // watch disconnects the subscriber if it is still over the soft limit after the limit's seconds.
 // They start again whenever the client exceeds the limit again.
-func (sub *subscriber) watch(limit *session.OutputLimit) {
+func (sub *subscriber) startSoftLimitTimer(limit *session.OutputLimit) {
 	after := time.Duration(limit.SoftSeconds) * time.Second
-	if sub.soft != nil {
-		sub.soft.Reset(after)
+	if sub.softLimitTimer != nil {
+		sub.softLimitTimer.Reset(after)
 		return
 	}
-	sub.soft = time.AfterFunc(after, func() {
+	sub.softLimitTimer = time.AfterFunc(after, func() {
 		sub.mu.Lock()
 		defer sub.mu.Unlock()
-		now := sub.s.Server.Limits.Load().Output[session.ClassPubSub].Soft
-		if !sub.over && now > 0 && sub.behind() >= now {
-			sub.cut()
+		softLimit := sub.s.Server.Limits.Load().Output[session.ClassPubSub].Soft
+		if !sub.closed && softLimit > 0 && sub.backlog() >= softLimit {
+			sub.disconnectLocked()
 		}
 	})
 }
 
 // cut closes the connection and drops the queue.
-func (sub *subscriber) cut() {
-	sub.over, sub.queue, sub.bytes = true, nil, 0
+func (sub *subscriber) disconnectLocked() {
+	sub.closed, sub.queue, sub.bytes = true, nil, 0
 	sub.s.Server.Stats.OutputDisconnects.Add(1)
 	sub.s.Conn.Post(sub.s.Conn.Close)
 }
 
 // end is for a subscriber that has left.
-func (sub *subscriber) end() {
+func (sub *subscriber) close() {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	sub.over, sub.queue, sub.bytes = true, nil, 0
-	if sub.soft != nil {
-		sub.soft.Stop()
+	sub.closed, sub.queue, sub.bytes = true, nil, 0
+	if sub.softLimitTimer != nil {
+		sub.softLimitTimer.Stop()
 	}
 }
 
 // hold makes the queue wait, or ends that.
-func (sub *subscriber) hold(held bool) {
+func (sub *subscriber) setHeld(held bool) {
 	sub.mu.Lock()
 	sub.held = held
 	sub.mu.Unlock()
 }
 
 // write moves the queue into the connection's output. It is called on the loop.
-func (sub *subscriber) write() {
+func (sub *subscriber) flushQueue() {
 	sub.mu.Lock()
 	if sub.held {
 		sub.mu.Unlock()
@@ -182,15 +182,15 @@ func (sub *subscriber) write() {
 	sub.queue, sub.bytes = nil, 0
 	sub.mu.Unlock()
 	for _, msg := range queue {
-		sub.append(msg)
+		sub.writeMessage(msg)
 	}
 }
 
 // append writes one message. It is called on the loop.
-func (sub *subscriber) append(msg []byte) {
+func (sub *subscriber) writeMessage(msg []byte) {
 	w := &sub.s.Conn.W
 	switch {
-	case msg[0] == monitored: // the same in both versions
+	case msg[0] == monitorLinePrefix: // the same in both versions
 	case w.Resp3():
 		w.Buf = append(w.Buf, '>')
 	default:
@@ -203,39 +203,39 @@ func (sub *subscriber) append(msg []byte) {
 // mailbox are the subscribers of one loop that have messages to write.
 type mailbox struct {
 	worker any
-	users  int // subscribers, guarded by the hub
+	refs   int // subscribers, guarded by the hub
 
-	mu    sync.Mutex
-	due   []*subscriber
-	spare []*subscriber
+	mu        sync.Mutex
+	scheduled []*subscriber
+	spare     []*subscriber
 }
 
 // put makes the loop write the subscriber's queue. One posted function does so for all that are
 // put in before it runs.
-func (b *mailbox) put(sub *subscriber) {
+func (b *mailbox) schedule(sub *subscriber) {
 	b.mu.Lock()
-	b.due = append(b.due, sub)
-	first := len(b.due) == 1
+	b.scheduled = append(b.scheduled, sub)
+	first := len(b.scheduled) == 1
 	b.mu.Unlock()
 	if first {
-		sub.s.Conn.PostLoop(b.empty)
+		sub.s.Conn.PostLoop(b.drain)
 	}
 }
 
 // empty writes out the queues of the subscribers in the mailbox.
-func (b *mailbox) empty() {
+func (b *mailbox) drain() {
 	b.mu.Lock()
-	due := b.due
-	b.due, b.spare = b.spare[:0], nil
+	due := b.scheduled
+	b.scheduled, b.spare = b.spare[:0], nil
 	b.mu.Unlock()
 	for _, sub := range due {
 		sub.mu.Lock()
-		sub.due = false
+		sub.scheduled = false
 		sub.mu.Unlock()
 		if conn := sub.s.Conn; !conn.Closing() {
 			conn.BorrowBuffer()
-			conn.Await()
-			sub.write()
+			conn.AwaitCommit()
+			sub.flushQueue()
 			conn.Flush()
 		}
 	}

@@ -23,7 +23,7 @@ var (
 
 // errNoBulk is the error for a byte where the '$' of a bulk header belongs. A line
 // break is shown as a space, so that the error stays one line.
-func errNoBulk(got byte) *ProtocolError {
+func errExpectedBulk(got byte) *ProtocolError {
 	if got == '\r' || got == '\n' {
 		got = ' '
 	}

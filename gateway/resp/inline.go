@@ -16,6 +16,6 @@ func (p *Parser) inline(b []byte, lim *Limits) (int, *ProtocolError) {
 	if !words.SplitInPlace(line, func(from, to int) { p.spans = append(p.spans, span{from, to}) }) {
 		return 0, ErrUnbalanced
 	}
-	p.rewind()
+	p.resetPos()
 	return newline + 1, nil
 }

@@ -71,7 +71,7 @@ func TestStorageFollowsWhatArrived(t *testing.T) {
 		if n := drain(t, &p, huge, &lim); n != 1 {
 			t.Fatal(n)
 		}
-		if cap(p.spans) > keptArgs || cap(p.args) > keptArgs {
+		if cap(p.spans) > maxRetainedArgs || cap(p.args) > maxRetainedArgs {
 			t.Errorf("room for %d spans and %d arguments kept", cap(p.spans), cap(p.args))
 		}
 	}

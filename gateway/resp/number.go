@@ -49,7 +49,7 @@ func parseInt(s []byte) (v int64, ok bool) {
 // two digits, nearly all lengths there are, are read without a loop.
 func shortLength(b []byte, i int) (v, next int) {
 	if i > len(b)-4 {
-		return digits(b, i)
+		return parseDigits(b, i)
 	}
 	head := b[i : i+4 : i+4]
 	tens, ones := int(head[0]-'0'), int(head[1]-'0')
@@ -59,11 +59,11 @@ func shortLength(b []byte, i int) (v, next int) {
 	case head[2] == '\r' && tens != 0 && tens <= 9 && ones <= 9:
 		return tens*10 + ones, i + 4
 	}
-	return digits(b, i)
+	return parseDigits(b, i)
 }
 
 // digits is shortLength for any number of digits.
-func digits(b []byte, i int) (v, next int) {
+func parseDigits(b []byte, i int) (v, next int) {
 	end := min(len(b), i+maxShortDigits+1)
 	for j := i; j < end; j++ {
 		d := b[j] - '0'

@@ -9,7 +9,7 @@ import (
 
 // keptArgs is how many arguments' storage (40 bytes each) a parser keeps while it waits
 // for input; what a larger command needed is given back. Everyday commands fit.
-const keptArgs = 128
+const maxRetainedArgs = 128
 
 // bulkTrailer is the two bytes after a bulk. Like Redis, nobody checks that they are \r\n.
 const bulkTrailer = 2
@@ -22,19 +22,19 @@ type Parser struct {
 	used  int      // how much of args' storage may point into the caller's buffer
 	spans []span   // the arguments of the command in progress
 
-	pos     int   // offset of the line or bulk in progress
-	left    int   // arguments of the multibulk still to come
-	bulk    int64 // length of the bulk at pos; valid when inBulk
-	inBulk  bool  // the header before pos was read, its bulk was not
-	scanned int   // bytes from pos on that hold no line end
-	nul     bool  // a NUL stands before the line's end, see lineEnd
+	pos       int   // offset of the line or bulk in progress
+	remaining int   // arguments of the multibulk still to come
+	bulk      int64 // length of the bulk at pos; valid when inBulk
+	inBulk    bool  // the header before pos was read, its bulk was not
+	scanned   int   // bytes from pos on that hold no line end
+	nul       bool  // a NUL stands before the line's end, see lineEnd
 
-	detached  bool     // the command in progress has begun in apart, not in the caller's buffer
-	apart     [][]byte // its words so far
-	apartSize int64    // their bytes
+	detached     bool     // the command in progress has begun in apart, not in the caller's buffer
+	detachedArgs [][]byte // its words so far
+	detachedSize int64    // their bytes
 
-	held   int // length of the partial command that the caller must bring back
-	failed *ProtocolError
+	partialLen int // length of the partial command that the caller must bring back
+	failed     *ProtocolError
 }
 
 // span is an argument as offsets from the start of its command.
@@ -54,21 +54,21 @@ func (p *Parser) Next(buf []byte, lim *Limits) (args [][]byte, n int, err *Proto
 	if p.failed != nil {
 		return nil, 0, p.failed
 	}
-	if len(buf) < p.held {
+	if len(buf) < p.partialLen {
 		panic("resp: the caller lost bytes of a partial command")
 	}
 	if p.pos == 0 {
 		p.spans = p.spans[:0]
 	}
-	if p.detached && p.left == 0 {
+	if p.detached && p.remaining == 0 {
 		return p.arguments(nil), 0, nil
 	}
 	for n < len(buf) {
 		b := buf[n:]
 		if p.pos == 0 && !p.detached {
-			if args, size := p.whole(b, lim); size > 0 {
-				p.rewind()
-				p.held = 0
+			if args, size := p.fastPath(b, lim); size > 0 {
+				p.resetPos()
+				p.partialLen = 0
 				return args, n + size, nil
 			}
 		}
@@ -83,11 +83,11 @@ func (p *Parser) Next(buf []byte, lim *Limits) (args [][]byte, n int, err *Proto
 		}
 		n += size
 		if len(p.spans) > 0 {
-			p.held = 0
+			p.partialLen = 0
 			return p.arguments(b), n, nil
 		}
 	}
-	p.held = len(buf) - n
+	p.partialLen = len(buf) - n
 	p.releaseArgs()
 	return nil, n, nil
 }
@@ -99,22 +99,22 @@ const LargeBulk = 32 << 10
 // of its own and calls Attach before Next. b is what Next has left, and is consumed then. size is
 // the bulk's announced length, 0 if there is no large bulk within the limits; begin is what has
 // arrived of it and of the two bytes behind it.
-func (p *Parser) Detach(b []byte, lim *Limits) (begin []byte, size int) {
-	if !p.inBulk || p.bulk < LargeBulk || p.bulk > lim.MaxQuery-p.apartSize-int64(p.pos)-bulkTrailer {
+func (p *Parser) Detach(b []byte, lim *Limits) (prefix []byte, size int) {
+	if !p.inBulk || p.bulk < LargeBulk || p.bulk > lim.MaxQuery-p.detachedSize-int64(p.pos)-bulkTrailer {
 		return nil, 0
 	}
 	args := p.args[:0]
 	for _, w := range p.spans {
 		args = append(args, b[w.start:w.end])
 	}
-	p.keep(args)
+	p.setArgs(args)
 	for _, w := range words.Clone(args) {
 		p.attach(w)
 	}
-	begin = b[p.pos:]
-	p.rewind()
-	p.spans, p.held, p.detached = p.spans[:0], 0, true
-	return begin, int(p.bulk)
+	prefix = b[p.pos:]
+	p.resetPos()
+	p.spans, p.partialLen, p.detached = p.spans[:0], 0, true
+	return prefix, int(p.bulk)
 }
 
 // Attach gives the parser the bulk that was detached. The next call of Next returns its command,
@@ -122,29 +122,29 @@ func (p *Parser) Detach(b []byte, lim *Limits) (begin []byte, size int) {
 func (p *Parser) Attach(bulk []byte) {
 	p.attach(bulk)
 	p.inBulk = false
-	p.left--
+	p.remaining--
 }
 
 func (p *Parser) attach(arg []byte) {
-	p.apart = append(p.apart, arg)
-	p.apartSize += int64(len(arg))
+	p.detachedArgs = append(p.detachedArgs, arg)
+	p.detachedSize += int64(len(arg))
 }
 
 // forget drops the words of a command that has a detached bulk.
-func (p *Parser) forget() {
-	clear(p.apart)
-	p.detached, p.apart, p.apartSize = false, p.apart[:0], 0
-	if cap(p.apart) > keptArgs {
-		p.apart = nil
+func (p *Parser) clearDetached() {
+	clear(p.detachedArgs)
+	p.detached, p.detachedArgs, p.detachedSize = false, p.detachedArgs[:0], 0
+	if cap(p.detachedArgs) > maxRetainedArgs {
+		p.detachedArgs = nil
 	}
 }
 
 // Reset makes the parser ready for another connection.
 func (p *Parser) Reset() {
-	p.rewind()
+	p.resetPos()
 	p.spans = p.spans[:0]
-	p.left, p.inBulk, p.held, p.failed = 0, false, 0, nil
-	p.forget()
+	p.remaining, p.inBulk, p.partialLen, p.failed = 0, false, 0, nil
+	p.clearDetached()
 	p.releaseArgs()
 }
 
@@ -152,7 +152,7 @@ func (p *Parser) Reset() {
 // else 0.
 func (p *Parser) command(b []byte, lim *Limits) (int, *ProtocolError) {
 	if p.detached {
-		return p.words(b, lim)
+		return p.bulks(b, lim)
 	}
 	if b[0] != '*' {
 		return p.inline(b, lim)
@@ -162,12 +162,12 @@ func (p *Parser) command(b []byte, lim *Limits) (int, *ProtocolError) {
 			return 0, err
 		}
 	}
-	return p.words(b, lim)
+	return p.bulks(b, lim)
 }
 
 // words reads on in the words of a multibulk, as command does.
-func (p *Parser) words(b []byte, lim *Limits) (int, *ProtocolError) {
-	for p.left > 0 {
+func (p *Parser) bulks(b []byte, lim *Limits) (int, *ProtocolError) {
+	for p.remaining > 0 {
 		if !p.inBulk {
 			if err := p.bulkHeader(b, lim); err != nil || !p.inBulk {
 				return 0, err
@@ -178,7 +178,7 @@ func (p *Parser) words(b []byte, lim *Limits) (int, *ProtocolError) {
 		}
 	}
 	size := p.pos
-	p.rewind()
+	p.resetPos()
 	return size, nil
 }
 
@@ -196,7 +196,7 @@ func (p *Parser) multibulkHeader(b []byte, lim *Limits) *ProtocolError {
 		return err
 	}
 	p.advance(next)
-	p.left = int(max(count, 0))
+	p.remaining = int(max(count, 0))
 	return nil
 }
 
@@ -207,7 +207,7 @@ func (p *Parser) bulkHeader(b []byte, lim *Limits) *ProtocolError {
 		return err
 	}
 	if b[p.pos] != '$' {
-		return errNoBulk(b[p.pos])
+		return errExpectedBulk(b[p.pos])
 	}
 	if !ok {
 		return ErrBulkLength
@@ -224,7 +224,7 @@ func (p *Parser) bulkHeader(b []byte, lim *Limits) *ProtocolError {
 // comparison subtracts on the side of what has arrived: an announced length can be so
 // large that adding to it wraps.
 func (p *Parser) bulkBody(b []byte, lim *Limits) (bool, *ProtocolError) {
-	maxQuery := lim.MaxQuery - p.apartSize
+	maxQuery := lim.MaxQuery - p.detachedSize
 	tooLong := p.bulk > maxQuery-int64(p.pos)-bulkTrailer
 	if tooLong && int64(len(b)) > maxQuery {
 		return false, ErrQuerySize
@@ -236,7 +236,7 @@ func (p *Parser) bulkBody(b []byte, lim *Limits) (bool, *ProtocolError) {
 	p.spans = append(p.spans, span{p.pos, end})
 	p.advance(end + bulkTrailer)
 	p.inBulk = false
-	p.left--
+	p.remaining--
 	return true, nil
 }
 
@@ -291,26 +291,26 @@ func (p *Parser) advance(pos int) {
 }
 
 // rewind makes pos the start of the next command.
-func (p *Parser) rewind() {
+func (p *Parser) resetPos() {
 	p.advance(0)
 }
 
 // arguments turns the spans of a complete command at b into arguments. Their capacity ends
 // with them, so appending to one cannot reach the next.
 func (p *Parser) arguments(b []byte) [][]byte {
-	args := slices.Grow(p.args[:0], len(p.apart)+len(p.spans))
+	args := slices.Grow(p.args[:0], len(p.detachedArgs)+len(p.spans))
 	if p.detached {
-		args = append(args, p.apart...)
-		p.forget()
+		args = append(args, p.detachedArgs...)
+		p.clearDetached()
 	}
 	for _, s := range p.spans {
 		args = append(args, b[s.start:s.end:s.end])
 	}
-	return p.keep(args)
+	return p.setArgs(args)
 }
 
 // keep makes args what Next returns.
-func (p *Parser) keep(args [][]byte) [][]byte {
+func (p *Parser) setArgs(args [][]byte) [][]byte {
 	p.args = args
 	p.used = max(p.used, len(args))
 	return args
@@ -321,10 +321,10 @@ func (p *Parser) keep(args [][]byte) [][]byte {
 func (p *Parser) releaseArgs() {
 	clear(p.args[:p.used])
 	p.args, p.used = p.args[:0], 0
-	if cap(p.args) > keptArgs {
+	if cap(p.args) > maxRetainedArgs {
 		p.args = nil
 	}
-	if cap(p.spans) > keptArgs && len(p.spans) <= keptArgs {
-		p.spans = append(make([]span, 0, keptArgs), p.spans...)
+	if cap(p.spans) > maxRetainedArgs && len(p.spans) <= maxRetainedArgs {
+		p.spans = append(make([]span, 0, maxRetainedArgs), p.spans...)
 	}
 }

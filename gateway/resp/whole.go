@@ -3,9 +3,9 @@ package resp
 // whole reads the multibulk at b[0] if it is complete, plain and within the limits,
 // which nearly all commands are. It changes nothing but the storage of args; for
 // anything else, an unfinished command included, size is 0 and the careful way judges.
-func (p *Parser) whole(b []byte, lim *Limits) (args [][]byte, size int) {
-	args, size = Whole(p.args[:0], b, lim)
-	args = p.keep(args)
+func (p *Parser) fastPath(b []byte, lim *Limits) (args [][]byte, size int) {
+	args, size = ParseComplete(p.args[:0], b, lim)
+	args = p.setArgs(args)
 	if size == 0 {
 		return nil, 0
 	}
@@ -15,7 +15,7 @@ func (p *Parser) whole(b []byte, lim *Limits) (args [][]byte, size int) {
 // Whole appends to args the words of the command that b begins with, if that is there
 // as a whole, plain (no inline command) and within the limits; size is what it takes of
 // b. For anything else size is 0, and the parser, which it does not need, judges. The words alias b.
-func Whole(args [][]byte, b []byte, lim *Limits) (all [][]byte, size int) {
+func ParseComplete(args [][]byte, b []byte, lim *Limits) (all [][]byte, size int) {
 	if len(b) == 0 || b[0] != '*' {
 		return args, 0
 	}

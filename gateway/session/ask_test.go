@@ -15,8 +15,8 @@ func TestQuestions(t *testing.T) {
 		for _, a := range args {
 			words = append(words, []byte(a))
 		}
-		b := appendQuestion(nil, &command.Info{Number: 300}, words)
-		id, got, err := parseQuestion(b)
+		b := appendQuery(nil, &command.Info{Number: 300}, words)
+		id, got, err := parseQuery(b)
 		if err != nil || id != 300 || len(got) != len(words) {
 			t.Fatalf("%q: %d %q %v", args, id, got, err)
 		}
@@ -26,7 +26,7 @@ func TestQuestions(t *testing.T) {
 			}
 		}
 		if len(args) > 0 && len(args[len(args)-1]) > 0 {
-			if _, _, err := parseQuestion(b[:len(b)-1]); err == nil {
+			if _, _, err := parseQuery(b[:len(b)-1]); err == nil {
 				t.Errorf("%q: a cut question is taken", args)
 			}
 		}
@@ -38,7 +38,7 @@ func FuzzParseQuestion(f *testing.F) {
 	f.Add([]byte{0x80})
 	f.Add([]byte{0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, args, err := parseQuestion(b)
+		_, args, err := parseQuery(b)
 		size := 0
 		for _, a := range args {
 			size += len(a)
@@ -68,15 +68,15 @@ func TestGathering(t *testing.T) {
 		{"enough", func(v reply.Value) bool { return v.Int == 2 }, []int64{1, 2, 4}, 3, 2},
 	} {
 		called := 0
-		var got Answers
-		g := newGathering([]directory.MemberNumber{1, 2, 3}, c.enough, func(a Answers) { called, got = called+1, a })
+		var got PeerReplies
+		g := newPendingQuery([]directory.MemberNumber{1, 2, 3}, c.enough, func(a PeerReplies) { called, got = called+1, a })
 		for i, n := range c.answers {
 			if (called > 0) != (i >= c.after) {
 				t.Errorf("%s: called %d times after %d answers", c.name, called, i)
 			}
-			g.take(i, said(n), n >= 0)
+			g.addReply(i, said(n), n >= 0)
 		}
-		g.end() // the timer
+		g.finish() // the timer
 		if called != 1 || got.Sum() != c.sum {
 			t.Errorf("%s: called %d times, sum %d", c.name, called, got.Sum())
 		}

@@ -12,7 +12,7 @@ import (
 // This file is the gateway's side of the flow control for pipelines. See peer/burst.go for the protocol.
 
 // tag completes a request with what its node needs to know about the ticket.
-func (f *inflight) tag(r *wire.Request, a *awaited) {
+func (f *inflight) setFlowControl(r *wire.Request, a *pendingReply) {
 	if r.Limits = a.allowance; f.s.Replies.len() > 1 {
 		r.Burst = wire.Burst{Client: f.s.ID, Number: f.burst}
 	}
@@ -20,13 +20,13 @@ func (f *inflight) tag(r *wire.Request, a *awaited) {
 
 // Deferred implements peer.Asker.
 func (f *inflight) Deferred(ticket uint64, request []byte) {
-	f.s.posts.guard(func() { f.deferRequest(ticket, request, wire.ParseRequest) })
+	f.s.poster.runGuarded(func() { f.deferRequest(ticket, request, wire.ParseRequest) })
 }
 
 // Deferred implements peer.Asker.
-func (d *delegated) Deferred(ticket uint64, request []byte) {
-	d.s.w.driving-- // until it is sent again
-	d.s.posts.guard(func() { (*inflight)(d).deferRequest(ticket, request, wire.ParseCall) })
+func (d *delegatedCall) Deferred(ticket uint64, request []byte) {
+	d.s.w.coordinating-- // until it is sent again
+	d.s.poster.runGuarded(func() { (*inflight)(d).deferRequest(ticket, request, wire.ParseCall) })
 }
 
 // deferRequest queues a request to be sent again when the client has read the replies before it.
@@ -34,12 +34,12 @@ func (f *inflight) deferRequest(ticket uint64, request []byte, parse func([]byte
 	var r wire.Request
 	a := f.s.Replies.find(ticket)
 	if a == nil || parse(append([]byte(nil), request...), f.s.Server.Table, &r) != nil {
-		f.fail(ticket, errNodeBusy) // the peer has not returned what it was sent
+		f.fail(ticket, errNodeUnreachable) // the peer has not returned what it was sent
 		return
 	}
 	a.deferred, a.deadline = true, time.Time{} // waiting for the client does not count towards routePatience
 	if f.retries != nil {
-		f.retries.wait, f.retries.due = 0, time.Time{}
+		f.retries.delay, f.retries.due = 0, time.Time{}
 	}
 	f.retry(ticket, keyCommand{r.Cmd, r.DB, r.Slot, r.Args, r.Client})
 }
@@ -48,7 +48,7 @@ func (f *inflight) deferRequest(ticket uint64, request []byte, parse func([]byte
 // or are on their way, so that this request's reply will not have to wait for a deferred one.
 func (r *Replies) backlogged(inOrder bool) bool {
 	unsent := max(int(r.conn.Unsent()), len(r.conn.W.Buf)) + len(r.ready)
-	return unsent >= netloop.SoftOutput || !inOrder && len(r.stash) >= maxEarly
+	return unsent >= netloop.SoftOutputLimit || !inOrder && len(r.stash) >= maxEarlyBytes
 }
 
 // admitSagaReply reports whether the reply to a saga may be buffered, and closes the connection if not. Sagas cannot be
@@ -56,7 +56,7 @@ func (r *Replies) backlogged(inOrder bool) bool {
 // unless the client reads fast enough.
 func (f *inflight) admitSagaReply(size int) bool {
 	before := f.sagaBytes
-	if f.sagaBytes += size; before < netloop.SoftOutput {
+	if f.sagaBytes += size; before < netloop.SoftOutputLimit {
 		return true
 	}
 	s, r := f.s, &f.s.Replies

@@ -24,11 +24,11 @@ var busySpec = command.Spec{
 
 func (srv *Server) broadcastBusy(busy saga.ScriptKind) {
 	cmd, d, arg := srv.Env.Find(busyName), srv.Env.Topology.Load(), strconv.Itoa(int(busy))
-	others := slices.DeleteFunc(srv.Others(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
-	srv.Ask(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(arg)}, nil, func(Answers) {})
+	others := slices.DeleteFunc(srv.Peers(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
+	srv.Query(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(arg)}, nil, func(PeerReplies) {})
 }
 
-func busyHere(srv *Server, args [][]byte, w *reply.Writer) {
+func busyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 3 {
 		if node, ok := num.ParseInt(args[1]); ok && node > 0 && node <= directory.MaxMembers {
 			kind, _ := num.ParseInt(args[2])

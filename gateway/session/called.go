@@ -16,21 +16,21 @@ import (
 
 // topicCalled is the topic of riders that list what a delegated script has called: for each call the command's number, its
 // outcome, and the length and code of its ScriptCall.Error.
-const topicCalled peer.Topic = 'L'
+const topicScriptCalls peer.Topic = 'L'
 
 // The bits of an outcome.
 const (
-	calledFailed = 1 << iota
-	calledRejected
+	scriptCallFailed = 1 << iota
+	scriptCallRejected
 )
 
-var errCalled = errors.New("malformed list of a script's calls")
+var errMalformedScriptCalls = errors.New("malformed list of a script's calls")
 
 // showCalls shows the commands that a script has called to those who monitor.
 func (srv *Server) monitorScriptCalls(calls []saga.ScriptCall) {
 	for i := range calls {
 		if calls[i].Args != nil {
-			srv.Hub.Show(nil, calls[i].DB, calls[i].Args)
+			srv.Hub.FeedMonitors(nil, calls[i].DB, calls[i].Args)
 		}
 	}
 }
@@ -38,25 +38,25 @@ func (srv *Server) monitorScriptCalls(calls []saga.ScriptCall) {
 // countCalls counts the commands that a script has called. They are not timed: each is held to have taken as long as others of
 // its kind.
 func (srv *Server) countScriptCalls(calls []saga.ScriptCall) {
-	tracks := srv.Limits.Load().Slow.Tracks
-	alike := uint64(0) // calls of one command in a row are counted at once
+	tracking := srv.Limits.Load().Slow.Tracking
+	batched := uint64(0) // calls of one command in a row are counted at once
 	for i := range calls {
 		if calls[i].Error != nil {
 			srv.Stats.Errors.Add(1)
-			srv.Calls.countErrors(calls[i].Error)
+			srv.Metrics.countErrors(calls[i].Error)
 		}
 		if calls[i].Cmd == nil {
 			continue
 		}
-		c := &srv.Calls.byID[calls[i].Cmd.ID]
+		c := &srv.Metrics.byID[calls[i].Cmd.ID]
 		if calls[i].Rejected {
 			c.rejected.Add(1)
 			continue
 		}
-		if alike++; i+1 == len(calls) || calls[i+1].Cmd != calls[i].Cmd || calls[i+1].Rejected {
-			c.note(c.average(), alike, tracks)
-			c.calls.Add(alike)
-			alike = 0
+		if batched++; i+1 == len(calls) || calls[i+1].Cmd != calls[i].Cmd || calls[i+1].Rejected {
+			c.recordLatency(c.average(), batched, tracking)
+			c.calls.Add(batched)
+			batched = 0
 		}
 		if calls[i].Failed {
 			c.failed.Add(1)
@@ -73,16 +73,16 @@ func (srv *Server) EncodeScriptCalls(dst []byte, calls []saga.ScriptCall) (peer.
 			number = uint64(c.Cmd.Number)
 		}
 		if c.Failed {
-			outcome |= calledFailed
+			outcome |= scriptCallFailed
 		}
 		if c.Rejected {
-			outcome |= calledRejected
+			outcome |= scriptCallRejected
 		}
 		code := bytes.Trim(c.Error, "-\r\n")
 		dst = append(binary.AppendUvarint(dst, number), outcome)
 		dst = append(binary.AppendUvarint(dst, uint64(len(code))), code...)
 	}
-	return topicCalled, dst
+	return topicScriptCalls, dst
 }
 
 // hearCalled returns the listener of topicCalled.
@@ -92,18 +92,18 @@ func (srv *Server) scriptCallsListener() peer.Listener {
 		for len(content) > 0 {
 			number, n := binary.Uvarint(content)
 			if n <= 0 || n == len(content) {
-				return errCalled
+				return errMalformedScriptCalls
 			}
 			outcome, rest := content[n], content[n+1:]
 			size, n := binary.Uvarint(rest)
 			if n <= 0 || size > uint64(len(rest)-n) {
-				return errCalled
+				return errMalformedScriptCalls
 			}
 			code := rest[n : n+int(size)]
 			if bytes.ContainsAny(code, "\r\n") {
-				return errCalled
+				return errMalformedScriptCalls
 			}
-			c := saga.ScriptCall{Cmd: srv.Table.ByNumber(number), Failed: outcome&calledFailed != 0, Rejected: outcome&calledRejected != 0}
+			c := saga.ScriptCall{Cmd: srv.Table.ByNumber(number), Failed: outcome&scriptCallFailed != 0, Rejected: outcome&scriptCallRejected != 0}
 			if size > 0 {
 				c.Error = append(append([]byte{'-'}, code...), "\r\n"...)
 			}
@@ -115,8 +115,8 @@ func (srv *Server) scriptCallsListener() peer.Listener {
 }
 
 // expect remembers the commands of a transaction that begins to run, for countFailed.
-func (t *transaction) expect(queue []saga.Queued) {
-	if t.running = t.running[:0]; cap(t.running) > keptQueue {
+func (t *transaction) recordCommands(queue []saga.Queued) {
+	if t.running = t.running[:0]; cap(t.running) > maxReusedCommands {
 		t.running = nil
 	}
 	for i := range queue {
@@ -135,7 +135,7 @@ func (t *transaction) countFailed(exec []byte) (failed uint64) {
 	}
 	for _, info := range t.running {
 		if rest[0] == '-' {
-			t.s.w.calls.of(info).failed++
+			t.s.w.metrics.counter(info).failed++
 			failed++
 		}
 		rest = skipValue(rest)

@@ -18,30 +18,30 @@ import (
 // clock twice for every command would cost a pipeline a tenth of its speed.
 
 // CallStats is what INFO commandstats shows of a command.
-type CallStats struct {
+type CommandStats struct {
 	Info                    *command.Info
 	Calls, Rejected, Failed uint64
 	Nanos                   uint64 // estimated, see above
-	Took                    Histogram
+	Latency                 Histogram
 }
 
-type callCounter struct {
+type commandCounter struct {
 	calls, rejected, failed, nanos atomic.Uint64
-	took                           atomic.Pointer[histogram] // nil: no call was timed
+	histogram                      atomic.Pointer[atomicHistogram] // nil: no call was timed
 }
 
 // note notes how long each of so many calls has taken. Without tracks the histogram does not have them.
-func (c *callCounter) note(took time.Duration, calls uint64, tracks bool) {
+func (c *commandCounter) recordLatency(took time.Duration, calls uint64, tracking bool) {
 	c.nanos.Add(uint64(took) * calls)
-	if !tracks {
+	if !tracking {
 		return
 	}
-	h := c.took.Load()
+	h := c.histogram.Load()
 	if h == nil {
-		c.took.CompareAndSwap(nil, &histogram{})
-		h = c.took.Load()
+		c.histogram.CompareAndSwap(nil, &atomicHistogram{})
+		h = c.histogram.Load()
 	}
-	h[bucketOf(took)].Add(calls)
+	h[bucketIndex(took)].Add(calls)
 }
 
 // Scripts can return any error, so both the number of counted error codes and their length in bytes are limited.
@@ -51,96 +51,96 @@ const (
 )
 
 // Calls are the node's totals.
-type Calls struct {
-	byID    []callCounter
-	quick   []bool // which commands are, by ID
-	Slow    SlowLog
-	Hot     HotKeys
-	Latency Latency
+type CommandMetrics struct {
+	byID    []commandCounter
+	fast    []bool // which commands are, by ID
+	SlowLog SlowLog
+	HotKeys HotKeys
+	Latency LatencyMonitor
 
 	mu     sync.Mutex
 	errors map[string]uint64 // by code
 }
 
 // prepare makes room for the commands of a table.
-func (s *Calls) prepare(table *command.Table) {
-	s.byID, s.quick, s.errors = make([]callCounter, table.Len()), make([]bool, table.Len()), map[string]uint64{}
+func (s *CommandMetrics) init(table *command.Table) {
+	s.byID, s.fast, s.errors = make([]commandCounter, table.Len()), make([]bool, table.Len()), map[string]uint64{}
 	for _, info := range table.All() {
-		s.quick[info.ID] = quick(info)
+		s.fast[info.ID] = isFast(info)
 	}
 }
 
 // turnCalls are one loop's counters of this turn.
-type turnCalls struct {
-	byID []turnCounter
-	met  []int // IDs of the counters that are not zero
-	late []lateCall
-	free spares[*timing]
+type loopMetrics struct {
+	byID    []loopCounter
+	touched []int // IDs of the counters that are not zero
+	pending []pendingSample
+	free    freeList[*timing]
 }
 
 // turnCounter is small, as with the portable driver each connection has one for every command.
-type turnCounter struct {
+type loopCounter struct {
 	calls, rejected, failed uint32
-	alone                   uint32 // of the calls, whose times were noted one by one
+	timedIndividually       uint32 // of the calls, whose times were noted one by one
 	nanos                   int64  // of the first of the others, 0: none of them was timed
 }
 
 // lateCall is that first call of a command, if it was not answered at once.
-type lateCall struct {
+type pendingSample struct {
 	id int // the command's
 	*timing
 }
 
 // takeLate returns the late call of a command, nil if there is none.
-func (t *turnCalls) takeLate(id int) *timing {
-	for i := range t.late {
-		if t.late[i].id == id {
-			return t.late[i].timing
+func (t *loopMetrics) pendingTiming(id int) *timing {
+	for i := range t.pending {
+		if t.pending[i].id == id {
+			return t.pending[i].timing
 		}
 	}
 	return nil
 }
 
 // average returns how long a call has taken on average.
-func (c *callCounter) average() time.Duration {
+func (c *commandCounter) average() time.Duration {
 	return time.Duration(c.nanos.Load() / max(c.calls.Load(), 1))
 }
 
 // of returns the counter of a command.
-func (t *turnCalls) of(info *command.Info) *turnCounter {
+func (t *loopMetrics) counter(info *command.Info) *loopCounter {
 	c := &t.byID[info.ID]
 	if c.calls|c.rejected|c.failed == 0 {
-		t.met = append(t.met, info.ID)
+		t.touched = append(t.touched, info.ID)
 	}
 	return c
 }
 
 // add adds a loop's counters, and clears them.
-func (s *Calls) add(t *turnCalls, tracks bool) {
-	for _, id := range t.met {
+func (s *CommandMetrics) merge(t *loopMetrics, tracking bool) {
+	for _, id := range t.touched {
 		from, to := &t.byID[id], &s.byID[id]
-		took, alike := time.Duration(from.nanos), uint64(from.calls-from.alone)
+		took, batched := time.Duration(from.nanos), uint64(from.calls-from.timedIndividually)
 		if took == 0 {
 			took = to.average()
 		}
-		switch late := t.takeLate(id); {
+		switch late := t.pendingTiming(id); {
 		case late != nil && late.took == 0:
-			late.calls = alike
+			late.calls = batched
 		case late != nil:
-			to.note(late.took, alike, tracks)
-			t.free.give(late)
-		case alike > 0:
-			to.note(took, alike, tracks)
+			to.recordLatency(late.took, batched, tracking)
+			t.free.put(late)
+		case batched > 0:
+			to.recordLatency(took, batched, tracking)
 		}
 		to.calls.Add(uint64(from.calls))
 		if from.rejected|from.failed != 0 {
 			to.rejected.Add(uint64(from.rejected))
 			to.failed.Add(uint64(from.failed))
 		}
-		*from = turnCounter{}
+		*from = loopCounter{}
 	}
-	clear(t.late)
-	t.met, t.late = t.met[:0], t.late[:0]
+	clear(t.pending)
+	t.touched, t.pending = t.touched[:0], t.pending[:0]
 }
 
 // run queues the command, or dispatches and counts it.
@@ -151,83 +151,83 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		s.Conn.W.Simple("QUEUED")
 		return
 	}
-	c, slow := &s.w.calls.byID[info.ID], &s.input.settings.Slow
-	all := slow.timesAll(s.w.srv.Calls.quick[info.ID], len(args))
-	if !all {
-		if s.w.hot.left--; s.w.hot.left < 0 {
-			s.w.hot.pick(info, args)
+	c, slow := &s.w.metrics.byID[info.ID], &s.input.settings.Slow
+	timeEach := slow.timesEveryCall(s.w.srv.Metrics.fast[info.ID], len(args))
+	if !timeEach {
+		if s.w.hot.untilNextSample--; s.w.hot.untilNextSample < 0 {
+			s.w.hot.sampleFast(info, args)
 		}
 	}
-	if c.nanos > 0 && !all {
+	if c.nanos > 0 && !timeEach {
 		s.router.dispatch(info, args)
 		s.w.count(info)
 		return
 	}
-	var large words.Packed // a shard may take over large words, so that they are gone when the command has ended
-	if all && len(s.input.extents) > 0 {
-		large = logged(nil, info, args)
+	var loggedArgs words.Packed // a shard may take over large words, so that they are gone when the command has ended
+	if timeEach && len(s.input.extents) > 0 {
+		loggedArgs = appendLoggedArgs(nil, info, args)
 	}
-	ticket, start := s.Replies.next(), time.Now()
-	s.w.began = start
+	ticket, start := s.Replies.nextTicket(), time.Now()
+	s.w.lastTimedStart = start
 	s.router.dispatch(info, args)
 	took := max(time.Since(start), 1)
 	s.w.count(info)
-	s.router.sample(info, ticket, took, all)
-	if all {
-		s.w.hot.note(info, args, took)
+	s.router.recordSample(info, ticket, took, timeEach)
+	if timeEach {
+		s.w.hot.sampleTimed(info, args, took)
 	}
-	if all && info.Flags&command.SkipSlowlog == 0 {
-		s.router.timed(ticket, start, took, func(to words.Packed) words.Packed {
-			if large != nil {
-				return append(to, large...)
+	if timeEach && info.Flags&command.SkipSlowlog == 0 {
+		s.router.submitSlowlog(ticket, start, took, func(to words.Packed) words.Packed {
+			if loggedArgs != nil {
+				return append(to, loggedArgs...)
 			}
-			return logged(to, info, args)
+			return appendLoggedArgs(to, info, args)
 		})
 	}
 }
 
 // sample notes how long a command has taken that was dispatched. If it is answered later, that is done then. alone: it
 // stands for itself, else for all calls of its turn that do not.
-func (r *router) sample(info *command.Info, ticket uint64, took time.Duration, alone bool) {
+func (r *router) recordSample(info *command.Info, ticket uint64, took time.Duration, individual bool) {
 	w := r.s.w
-	c, t := &w.calls.byID[info.ID], r.awaited(ticket, w.began)
+	c, t := &w.metrics.byID[info.ID], r.pendingTiming(ticket, w.lastTimedStart)
 	if t != nil {
 		t.info = info
 	}
 	switch {
-	case !alone:
+	case !individual:
 		if c.nanos = int64(took); t != nil {
-			w.calls.late = append(w.calls.late, lateCall{info.ID, t})
+			w.metrics.pending = append(w.metrics.pending, pendingSample{info.ID, t})
 		}
 		return
 	case t != nil:
 		t.calls = 1
 	default:
-		w.srv.Calls.byID[info.ID].note(took, 1, r.s.input.settings.Slow.Tracks)
+		w.srv.Metrics.byID[info.ID].recordLatency(took, 1, r.s.input.settings.Slow.Tracking)
 	}
-	c.alone++
+	c.timedIndividually++
 }
 
 // count counts a call after it was made, so that INFO does not count itself.
-func (w *worker) count(info *command.Info) *turnCounter {
+func (w *worker) count(info *command.Info) *loopCounter {
 	w.commands++
-	c := w.calls.of(info)
+	c := w.metrics.counter(info)
 	c.calls++
 	return c
 }
 
 // erred counts the n errors in replies. info is the command that was answered, nil if there is no such
 // command.
-func (w *worker) erred(info *command.Info, replies []byte, n uint64) {
+func (w *worker) countErrors(info *command.Info, replies []byte, n uint64) {
 	w.errors += n
-	w.srv.Calls.countErrors(replies)
+	w.srv.Metrics.countErrors(replies)
 	if info != nil && len(replies) > 0 && replies[0] == '-' {
-		w.calls.of(info).failed++
+		w.metrics.counter(info).failed++
 	}
 }
 
 // countErrors counts the errors in replies by their codes.
-func (s *Calls) countErrors(replies []byte) {
+func (s *CommandMetrics) countErrors(replies []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(replies) > 0 {
@@ -252,29 +252,29 @@ func errorCode(text []byte) string {
 }
 
 // List returns the figures of the commands that were called or refused, in the order of their IDs.
-func (s *Calls) List(table *command.Table) (list []CallStats) {
+func (s *CommandMetrics) List(table *command.Table) (list []CommandStats) {
 	for id := range s.byID {
 		c := &s.byID[id]
-		of := CallStats{
+		entry := CommandStats{
 			Info: table.ByID(id), Calls: c.calls.Load(),
 			Rejected: c.rejected.Load(), Failed: c.failed.Load(), Nanos: c.nanos.Load(),
 		}
-		if h := c.took.Load(); h != nil {
-			of.Took = h.load()
+		if h := c.histogram.Load(); h != nil {
+			entry.Latency = h.load()
 		}
-		if of.Calls|of.Rejected|of.Failed != 0 {
-			list = append(list, of)
+		if entry.Calls|entry.Rejected|entry.Failed != 0 {
+			list = append(list, entry)
 		}
 	}
 	return list
 }
 
 // Took returns how many commands there were in each class of figures.Took.
-func (s *Calls) Took() (n [figures.Rows]uint64) {
+func (s *CommandMetrics) LatencyCounts() (n [figures.NumBuckets]uint64) {
 	for id := range s.byID {
-		if h := s.byID[id].took.Load(); h != nil {
+		if h := s.byID[id].histogram.Load(); h != nil {
 			for bucket := range h {
-				n[figures.RowOf(within(bucket))] += h[bucket].Load()
+				n[figures.BucketOf(bucketEstimate(bucket))] += h[bucket].Load()
 			}
 		}
 	}
@@ -282,7 +282,7 @@ func (s *Calls) Took() (n [figures.Rows]uint64) {
 }
 
 // reads returns how many calls there were of commands that only read.
-func (s *Calls) reads(table *command.Table) (n uint64) {
+func (s *CommandMetrics) readCount(table *command.Table) (n uint64) {
 	for _, info := range table.All() {
 		if info.Flags&command.ReadOnly != 0 {
 			n += s.byID[info.ID].calls.Load()
@@ -292,28 +292,28 @@ func (s *Calls) reads(table *command.Table) (n uint64) {
 }
 
 // Errors returns how many errors of each code were sent.
-func (s *Calls) Errors() map[string]uint64 {
+func (s *CommandMetrics) Errors() map[string]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.errors)
 }
 
 // FlushStats adds the counters of this session's loop to the totals.
-func (s *Session) FlushStats() { s.Server.flush(s.w) }
+func (s *Session) FlushStats() { s.Server.flushStats(s.w) }
 
 // ResetStats sets the counters of INFO to zero. Loops add the counters of their current turns later.
 func (srv *Server) ResetStats() {
-	srv.Calls.mu.Lock()
-	clear(srv.Calls.errors)
-	srv.Calls.mu.Unlock()
+	srv.Metrics.mu.Lock()
+	clear(srv.Metrics.errors)
+	srv.Metrics.mu.Unlock()
 	st := &srv.Stats
 	reset := []*atomic.Uint64{
 		&st.Connections, &st.Rejected, &st.Commands, &st.Errors, &st.Inline, &st.Messages, &st.Posted,
 		&st.NetIn, &st.NetOut, &st.OutputDisconnects, &st.QueryDisconnects, &st.EvictedClients,
 	}
-	for id := range srv.Calls.byID {
-		c := &srv.Calls.byID[id]
-		c.took.Store(nil)
+	for id := range srv.Metrics.byID {
+		c := &srv.Metrics.byID[id]
+		c.histogram.Store(nil)
 		reset = append(reset, &c.calls, &c.rejected, &c.failed, &c.nanos)
 	}
 	for _, c := range reset {

@@ -28,7 +28,7 @@ type Cluster interface {
 	// Move begins to move a shard.
 	Move(ctx context.Context, shard int, to directory.MemberNumber) error
 	// Links returns the streams between this node and its peers. It does not wait.
-	Links() []Link
+	Links() []PeerLink
 }
 
 // Copying is what a Cluster implements whose shards have copies.
@@ -36,22 +36,22 @@ type ReplicaSource interface {
 	ReplicationStats() ReplicationStats
 	// Peek calls f with this node's copy of another node's shard, and returns what that does. It never waits, and returns false if
 	// there is no copy that is up to date. f must not change it.
-	Peek(shard int, f func(*keyspace.Keyspace) bool) bool
+	ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool
 }
 
 // Flushing is what a Cluster implements that can tell when changes are on disks.
-type Flushing interface{ Flusher() *marks.Flusher }
+type FlusherSource interface{ Flusher() *marks.Flusher }
 
 // CopyStats counts how copies came to what they have.
 type ReplicationStats struct {
 	// Sent and Unsent are keys of the copies that are being made for partners.
 	Sent, Unsent int64
 
-	FullSyncs uint64 // shards of this node that were copied to a partner
-	Adopted   uint64 // copies that began with what this node had when it was their owner
-	Resumed   uint64 // links that have gone on from where a partner was
-	Lapsed    uint64 // links that could not, as the log was not there any more
-	Read      uint64 // commands that were answered from a copy
+	FullSyncs      uint64 // shards of this node that were copied to a partner
+	Adopted        uint64 // copies that began with what this node had when it was their owner
+	Resumed        uint64 // links that have gone on from where a partner was
+	ResumeFailures uint64 // links that could not, as the log was not there any more
+	ReplicaReads   uint64 // commands that were answered from a copy
 	// Marked: there is a moment to which all nodes go back after a loss of power.
 	HasRecoveryPoint bool
 }
@@ -67,7 +67,7 @@ type Recoverer interface {
 
 // Refusals is what a Cluster implements that counts what its ports have refused. Server.Streams counts
 // for the streams' port.
-type Refusals interface{ TurnedAway() cluster.RejectionStats }
+type RejectionCounter interface{ RejectionStats() cluster.RejectionStats }
 
 // CatalogLog is implemented by a Cluster whose catalog has a Raft log.
 type CatalogLog interface {
@@ -76,7 +76,7 @@ type CatalogLog interface {
 }
 
 // Settings is what a Cluster with settings for all nodes implements.
-type Settings interface {
+type ClusterSettings interface {
 	// SetSettings sets values of CONFIG, given as pairs of name and value and known to
 	// be good, for the whole cluster, all or none. When it returns, the catalog has
 	// them; each node adopts them soon (Config.Adopt).
@@ -90,7 +90,7 @@ type SettingsSwapper interface {
 }
 
 // Library is what a Cluster that stores scripts implements: they survive the nodes that know them.
-type Library interface {
+type ScriptStore interface {
 	// LoadScript keeps a script.
 	LoadScript(ctx context.Context, body []byte) error
 	// FlushScripts forgets all, and returns the catalog's epoch since which that is so.
@@ -101,7 +101,7 @@ type Library interface {
 }
 
 // Functions is what a Cluster implements that keeps libraries of functions.
-type Functions interface {
+type FunctionStore interface {
 	// SwapFunctions makes next the version of the cluster's libraries that follows was. It is false if another one
 	// has followed already. Each node gets them soon (Env.Scripts.SetFunctions), and before its lease is renewed.
 	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
@@ -128,7 +128,7 @@ type ClusterStatus struct {
 	Shards  []ShardStatus  `json:"shards"`
 	Moves   []MoveStatus   `json:"moves"`
 	Planned []PlannedMove  `json:"planned"` // what a rebalance would move beyond Moves
-	Links   []Link         `json:"links"`   // of the node that answers
+	Links   []PeerLink     `json:"links"`   // of the node that answers
 	// JoinCommand is the command line that adds a node to the cluster. It is empty if the node is isolated.
 	JoinCommand string `json:"join_command"`
 	// Losses are the losses of data that no operator has acknowledged, oldest first.
@@ -168,11 +168,11 @@ type ReplicationStatus struct {
 
 // TakeoverStatus tells that a node has taken over what another one had.
 type FailoverStatus struct {
-	From   directory.MemberNumber `json:"from"`
-	To     directory.MemberNumber `json:"to"`
-	At     int64                  `json:"at"`
-	Silent int64                  `json:"silent"` // for how many milliseconds From had not been heard; 0: not known
-	Shards int                    `json:"shards"`
+	From               directory.MemberNumber `json:"from"`
+	To                 directory.MemberNumber `json:"to"`
+	At                 int64                  `json:"at"`
+	UnresponsiveMillis int64                  `json:"silent"` // for how many milliseconds From had not been heard; 0: not known
+	Shards             int                    `json:"shards"`
 }
 
 // MissingStatus is what nodes had that are not there.
@@ -184,28 +184,28 @@ type MissingStatus struct {
 
 // NodeStatus is one member.
 type NodeStatus struct {
-	Number      directory.MemberNumber `json:"number"`
-	ID          string                 `json:"id"`
-	Name        string                 `json:"name"`
-	Zone        string                 `json:"zone"`
-	State       string                 `json:"state"` // up, leaving, down; unreachable: it does not answer, which the catalog has not judged
-	Since       int64                  `json:"since"`
-	Host        string                 `json:"host"`
-	ClientPort  int                    `json:"client_port"`
-	SlotsPort   int                    `json:"slots_port"`   // of the Redis Cluster; 0: it has none
-	ConsolePort int                    `json:"console_port"` // 0 if it has no console.
-	GossipPort  int                    `json:"gossip_port"`
-	ActorPort   int                    `json:"actor_port"`
-	PeerPort    int                    `json:"stream_port"`
-	Incarnation uint64                 `json:"incarnation"`
-	Heard       int64                  `json:"heard"` // when its last heartbeat was
+	Number          directory.MemberNumber `json:"number"`
+	ID              string                 `json:"id"`
+	Name            string                 `json:"name"`
+	Zone            string                 `json:"zone"`
+	State           string                 `json:"state"` // up, leaving, down; unreachable: it does not answer, which the catalog has not judged
+	Since           int64                  `json:"since"`
+	Host            string                 `json:"host"`
+	ClientPort      int                    `json:"client_port"`
+	ClusterModePort int                    `json:"slots_port"`   // of the Redis Cluster; 0: it has none
+	ConsolePort     int                    `json:"console_port"` // 0 if it has no console.
+	GossipPort      int                    `json:"gossip_port"`
+	ActorPort       int                    `json:"actor_port"`
+	PeerPort        int                    `json:"stream_port"`
+	Incarnation     uint64                 `json:"incarnation"`
+	LastHeartbeat   int64                  `json:"heard"` // when its last heartbeat was
 	// Stall says which of its event loops or shards is blocked. It is empty while the node makes progress.
 	Stall string `json:"stall,omitempty"`
-	Holding
+	NodeData
 }
 
 // Holding is what a member has.
-type Holding struct {
+type NodeData struct {
 	Shards int   `json:"shards"`
 	Keys   int64 `json:"keys"`    // Unknown: nobody told
 	OnDisk bool  `json:"on_disk"` // it comes back with them
@@ -226,17 +226,17 @@ type Holding struct {
 
 // ShardStatus is one shard.
 type ShardStatus struct {
-	Shard     int                    `json:"shard"`
-	FirstSlot int                    `json:"first_slot"`
-	LastSlot  int                    `json:"last_slot"`
-	Primary   directory.MemberNumber `json:"owner"` // 0: nobody
-	Epoch     uint64                 `json:"epoch"`
-	Up        bool                   `json:"up"`        // it is served
-	Keys      int64                  `json:"keys"`      // of all databases; Unknown: nobody told
-	LostAt    int64                  `json:"lost_at"`   // when it lost its data last
-	LostKeys  int64                  `json:"lost_keys"` // about how many keys that were
-	To        directory.MemberNumber `json:"to"`        // where it is moving, 0: nowhere
-	Bare      bool                   `json:"bare"`      // copies of its owner's data lack it still
+	Shard           int                    `json:"shard"`
+	FirstSlot       int                    `json:"first_slot"`
+	LastSlot        int                    `json:"last_slot"`
+	Primary         directory.MemberNumber `json:"owner"` // 0: nobody
+	Epoch           uint64                 `json:"epoch"`
+	Up              bool                   `json:"up"`        // it is served
+	Keys            int64                  `json:"keys"`      // of all databases; Unknown: nobody told
+	LostAt          int64                  `json:"lost_at"`   // when it lost its data last
+	LostKeys        int64                  `json:"lost_keys"` // about how many keys that were
+	To              directory.MemberNumber `json:"to"`        // where it is moving, 0: nowhere
+	UnderReplicated bool                   `json:"bare"`      // copies of its owner's data lack it still
 }
 
 // MoveStatus is the progress of a move. Its totals grow while clients write.
@@ -245,7 +245,7 @@ type MoveStatus struct {
 	Shard     int                    `json:"shard"`
 	From      directory.MemberNumber `json:"from"`
 	To        directory.MemberNumber `json:"to"`
-	Why       string                 `json:"why"` // evacuate, even, load (data) or busy (commands); "": somebody has asked for it
+	Reason    string                 `json:"why"` // evacuate, even, load (data) or busy (commands); "": somebody has asked for it
 	Phase     string                 `json:"phase"`
 	Started   int64                  `json:"started"`
 	Bytes     int64                  `json:"bytes"`      // sent
@@ -256,14 +256,14 @@ type MoveStatus struct {
 
 // PlannedMove is a move that has not begun.
 type PlannedMove struct {
-	Shard int                    `json:"shard"`
-	From  directory.MemberNumber `json:"from"`
-	To    directory.MemberNumber `json:"to"`
-	Why   string                 `json:"why"` // as in MoveStatus
+	Shard  int                    `json:"shard"`
+	From   directory.MemberNumber `json:"from"`
+	To     directory.MemberNumber `json:"to"`
+	Reason string                 `json:"why"` // as in MoveStatus
 }
 
 // WhyMoved returns the reason of a shard's last move, as MoveStatus has it.
-func WhyMoved(a *directory.Assignment) string {
+func MoveReason(a *directory.Assignment) string {
 	if a.MoveReason == 0 {
 		return ""
 	}
@@ -271,12 +271,12 @@ func WhyMoved(a *directory.Assignment) string {
 }
 
 // Link is one stream between this node and a peer.
-type Link struct {
-	Peer    directory.MemberNumber `json:"peer"`
-	Inbound bool                   `json:"inbound"` // the peer has opened it
-	Up      bool                   `json:"up"`
-	Since   int64                  `json:"since"`
-	Heard   int64                  `json:"heard"` // when something came last
+type PeerLink struct {
+	Peer         directory.MemberNumber `json:"peer"`
+	Inbound      bool                   `json:"inbound"` // the peer has opened it
+	Up           bool                   `json:"up"`
+	Since        int64                  `json:"since"`
+	LastReceived int64                  `json:"heard"` // when something came last
 	// Bytes that wait to be sent, and what is allocated for them.
 	Unsent    int `json:"unsent"`
 	Allocated int `json:"allocated"`
@@ -288,7 +288,7 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 		ID: d.ClusterID, Name: d.ClusterName, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
 		Voters: append([]directory.MemberNumber{}, d.Voters...),
 		Nodes:  make([]NodeStatus, len(d.Members)), Shards: make([]ShardStatus, len(d.Assignments)),
-		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []Link{}, ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Failovers: []FailoverStatus{}},
+		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{}, ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Failovers: []FailoverStatus{}},
 	}
 	for _, t := range d.Failovers {
 		st.Failovers = append(st.Failovers, FailoverStatus(t))
@@ -297,19 +297,19 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 	for i, loss := range d.Losses {
 		st.Losses[i] = LossStatusOf(loss)
 	}
-	owned := map[directory.MemberNumber]int{}
+	shardCounts := map[directory.MemberNumber]int{}
 	for i, p := range d.Assignments {
 		first, count := directory.SlotRange(i, d.Shards())
 		primary := d.Member(p.Primary)
 		st.Shards[i] = ShardStatus{
 			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: p.Primary, Epoch: p.Epoch,
 			Up: primary != nil && primary.State != directory.Down, Keys: Unknown,
-			LostAt: p.LostAt, LostKeys: p.LostKeys, To: p.MoveTarget, Bare: p.UnderReplicated,
+			LostAt: p.LostAt, LostKeys: p.LostKeys, To: p.MoveTarget, UnderReplicated: p.UnderReplicated,
 		}
-		owned[p.Primary]++
+		shardCounts[p.Primary]++
 		if p.MoveTarget != 0 {
 			st.Moves = append(st.Moves, MoveStatus{
-				ID: p.MoveID, Shard: i, From: p.Primary, To: p.MoveTarget, Why: WhyMoved(&p), KeysLeft: Unknown, BytesLeft: Unknown,
+				ID: p.MoveID, Shard: i, From: p.Primary, To: p.MoveTarget, Reason: MoveReason(&p), KeysLeft: Unknown, BytesLeft: Unknown,
 			})
 		}
 	}
@@ -317,48 +317,48 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 		m := &d.Members[i]
 		st.Nodes[i] = NodeStatus{
 			Number: m.Number, ID: m.ID, Name: m.Name, Zone: m.Zone, State: m.State.String(), Since: m.Since,
-			Host: m.Host, ClientPort: m.ClientPort, SlotsPort: m.ClusterModePort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
+			Host: m.Host, ClientPort: m.ClientPort, ClusterModePort: m.ClusterModePort, GossipPort: m.GossipPort, ActorPort: m.ActorPort,
 			PeerPort: m.PeerPort, ConsolePort: m.ConsolePort, Incarnation: m.Incarnation,
-			Holding: Holding{Shards: owned[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness, Restarting: m.Restarting},
+			NodeData: NodeData{Shards: shardCounts[m.Number], Keys: Unknown, OnDisk: m.DiskID != 0, Witness: m.Witness, Restarting: m.Restarting},
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(d, m)
 		for _, c := range slices.Backward(m.Stale[:]) {
-			if by := d.Member(c.Member); by != nil && by.State != directory.Down {
-				st.Nodes[i].StaleAt = by.Number
+			if replica := d.Member(c.Member); replica != nil && replica.State != directory.Down {
+				st.Nodes[i].StaleAt = replica.Number
 			}
 		}
-		bare := func(a directory.Assignment) bool { return a.Primary == m.Number && a.UnderReplicated }
-		if by := d.Member(m.DiskReplica); by != nil && by.State != directory.Down && !slices.ContainsFunc(d.Assignments, bare) {
-			st.Nodes[i].StoredAt = by.Number
+		underReplicated := func(a directory.Assignment) bool { return a.Primary == m.Number && a.UnderReplicated }
+		if replica := d.Member(m.DiskReplica); replica != nil && replica.State != directory.Down && !slices.ContainsFunc(d.Assignments, underReplicated) {
+			st.Nodes[i].StoredAt = replica.Number
 		}
 	}
 	return st
 }
 
 // copiesOf returns the members that have a copy of what m has, and those that are being given one.
-func replicasOf(d *directory.Topology, m *directory.Member) (has, syncing []directory.MemberNumber) {
-	has, syncing = []directory.MemberNumber{}, []directory.MemberNumber{}
+func replicasOf(d *directory.Topology, m *directory.Member) (inSync, syncing []directory.MemberNumber) {
+	inSync, syncing = []directory.MemberNumber{}, []directory.MemberNumber{}
 	for _, c := range d.InSyncReplicas(m.Number) {
-		has = append(has, c.Number)
+		inSync = append(inSync, c.Number)
 	}
 	if m.State == directory.Down || m.Restarting {
-		return has, syncing
+		return inSync, syncing
 	}
 	for _, n := range placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1) {
-		if !slices.Contains(has, n) && needsFullSync(d, m, d.Member(n)) {
+		if !slices.Contains(inSync, n) && needsFullSync(d, m, d.Member(n)) {
 			syncing = append(syncing, n)
 		}
 	}
-	return has, syncing
+	return inSync, syncing
 }
 
 // fills tells whether m has something to give to a partner. One that rests gets nothing, and a shard that is lent is copied
 // to its lender only.
 func needsFullSync(d *directory.Topology, m, replica *directory.Member) bool {
-	due := func(a directory.Assignment) bool {
+	missing := func(a directory.Assignment) bool {
 		return a.Primary == m.Number && !a.ReplicatedOn(replica.IncarnationID) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}
-	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, due))
+	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, missing))
 }
 
 // Unreachable is the state of a node that does not answer, and that the catalog has not
@@ -367,10 +367,10 @@ const Unreachable = "unreachable"
 
 // Judge puts what this node sees into the status: whether it has a quorum, and who does
 // not answer it.
-func (st *ClusterStatus) Judge(quorum bool, silent func(directory.MemberNumber) bool) {
+func (st *ClusterStatus) ApplyLocalView(quorum bool, unresponsive func(directory.MemberNumber) bool) {
 	st.Quorum = quorum
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.Number != st.Self && n.State != directory.Down.String() && silent(n.Number) {
+		if n := &st.Nodes[i]; n.Number != st.Self && n.State != directory.Down.String() && unresponsive(n.Number) {
 			n.State, n.Since = Unreachable, 0
 		}
 	}
@@ -384,7 +384,7 @@ func (st *ClusterStatus) Judge(quorum bool, silent func(directory.MemberNumber) 
 
 // Emptied tells whether a node that is drained can end, however that happens: it has no
 // shards, and no vote that the others would miss.
-func (st *ClusterStatus) Emptied(n *NodeStatus) bool {
+func (st *ClusterStatus) Drained(n *NodeStatus) bool {
 	return n.Shards == 0 && !slices.Contains(st.Voters, n.Number)
 }
 

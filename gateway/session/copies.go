@@ -22,25 +22,25 @@ type Tracking struct {
 }
 
 // Copies tells clients which of their copies of keys are out of date (client-side caching).
-type Copies interface {
+type Tracker interface {
 	// Leave ends the tracking of a session.
-	Leave(s *Session)
+	RemoveSession(s *Session)
 	// Counts returns how many clients of this node keep copies, and how many prefixes they follow.
 	Counts() (clients, prefixes int)
 	// Follow makes it follow a newer directory. Calls must not overlap.
-	Follow(d *directory.Topology)
+	ApplyTopology(d *directory.Topology)
 	// Tick is to be called a few times a second.
 	Tick()
 	// Tracked tells whether any client of this node keeps copies.
-	Tracked() bool
+	Active() bool
 	// Batch makes them hear of the changes of these keys together, in this order, when tell is called or after a short time. tell
 	// is nil if that is not possible.
-	Batch(keys []string) (tell func())
+	Batch(keys []string) (flush func())
 }
 
 // batchCopies begins a batch of the keys of a call that may write, or returns nil.
-func (w *worker) batchInvalidations(call *saga.Call) (tell func()) {
-	if c := w.srv.Copies; c == nil || !c.Tracked() || call.Cmd.Flags&command.ReadOnly != 0 {
+func (w *worker) batchInvalidations(call *saga.Call) (flush func()) {
+	if c := w.srv.Tracker; c == nil || !c.Active() || call.Cmd.Flags&command.ReadOnly != 0 {
 		return nil
 	}
 	var keys []string
@@ -49,31 +49,31 @@ func (w *worker) batchInvalidations(call *saga.Call) (tell func()) {
 			keys = append(keys, string(q.Args[k.Pos]))
 		}
 	}
-	return w.srv.Copies.Batch(keys)
+	return w.srv.Tracker.Batch(keys)
 }
 
 // leave ends what other parts of the node do for a session by its wish.
 func (s *Session) detach() {
 	if s.Server.Hub != nil {
-		s.Server.Hub.Leave(s)
+		s.Server.Hub.RemoveSession(s)
 	}
 	if s.Tracking != nil {
-		s.Server.Copies.Leave(s)
+		s.Server.Tracker.RemoveSession(s)
 	}
 	if s.Debugger != nil {
-		s.Debugger.End()
+		s.Debugger.Close()
 	}
 }
 
 // clientOf returns what shards are to know of who sends the next command.
 func (s *Session) engineClient() engine.Client {
-	who, t := engine.Client{ID: s.ID}, s.Tracking
-	who.NoTouch = s.NoTouch
+	client, t := engine.Client{ID: s.ID}, s.Tracking
+	client.NoTouch = s.NoTouch
 	if t != nil {
-		who.Tracks = !t.Broadcast && (!t.OptIn || s.Caching) && (!t.OptOut || !s.Caching)
-		who.NoLoop = t.NoLoop
+		client.Tracks = !t.Broadcast && (!t.OptIn || s.Caching) && (!t.OptOut || !s.Caching)
+		client.NoLoop = t.NoLoop
 	}
-	return who
+	return client
 }
 
 // ClientOf returns an open session by its id, nil if there is none on this node.
@@ -84,40 +84,40 @@ func (srv *Server) ClientByID(id uint64) *Session {
 }
 
 // Stale tells a client which copies it must forget.
-type Stale struct {
-	Keys       []string // nil: all
-	Redirected bool     // they are another client's
-	Gone       uint64   // not that, but that this client is not there, which was to be told instead; 0: it is
+type Invalidation struct {
+	Keys           []string // nil: all
+	Redirected     bool     // they are another client's
+	BrokenRedirect uint64   // not that, but that this client is not there, which was to be told instead; 0: it is
 }
 
 // maxStale is of how many keys a client may still have to be told. If there are more it has to forget all.
-const maxStale = 1 << 16
+const maxPendingInvalidations = 1 << 16
 
 // stale is what a client is to be told.
-type stale struct {
-	some atomic.Bool
-	mu   sync.Mutex
-	list []Stale
-	keys int
+type invalidationQueue struct {
+	pending atomic.Bool
+	mu      sync.Mutex
+	list    []Invalidation
+	keys    int
 }
 
 // TellStale tells a client which copies it must forget, behind all replies that are on their way to it: these may have
 // been read before the change. It may be called from any goroutine.
-func (s *Session) Invalidate(what Stale) {
-	t := &s.posts.stale
+func (s *Session) Invalidate(inv Invalidation) {
+	t := &s.poster.invalidations
 	t.mu.Lock()
-	if t.keys += len(what.Keys); what.Keys == nil && what.Gone == 0 || t.keys > maxStale {
-		what.Redirected = what.Redirected || slices.ContainsFunc(t.list, func(s Stale) bool { return s.Redirected })
-		t.list, t.keys, what.Keys, what.Gone = t.list[:0], 0, nil, 0
+	if t.keys += len(inv.Keys); inv.Keys == nil && inv.BrokenRedirect == 0 || t.keys > maxPendingInvalidations {
+		inv.Redirected = inv.Redirected || slices.ContainsFunc(t.list, func(s Invalidation) bool { return s.Redirected })
+		t.list, t.keys, inv.Keys, inv.BrokenRedirect = t.list[:0], 0, nil, 0
 	}
-	t.list = append(t.list, what)
-	first := t.some.CompareAndSwap(false, true)
+	t.list = append(t.list, inv)
+	first := t.pending.CompareAndSwap(false, true)
 	t.mu.Unlock()
 	if first {
-		s.posts.whileOpen(func() {
+		s.poster.postIfOpen(func() {
 			s.Conn.BorrowBuffer()
 			s.flushInvalidations()
-			s.closeOverLimit()
+			s.enforceLimits()
 		})
 	}
 }
@@ -127,21 +127,21 @@ func (s *Session) flushInvalidations() {
 	if r := &s.Replies; r.len() > 0 && (r.muted || r.Mode != ReplyOn) || r.len() == 0 && s.Conn.Paused() && !s.isParked() {
 		return
 	}
-	t := &s.posts.stale
+	t := &s.poster.invalidations
 	t.mu.Lock()
 	list := t.list
 	t.list, t.keys = nil, 0
-	t.some.Store(false)
+	t.pending.Store(false)
 	t.mu.Unlock()
-	s.Conn.Await()
+	s.Conn.AwaitCommit()
 	out := s.Replies.out()
 	from := len(out.Buf)
 	for i := range list {
 		list[i].write(out, s.Subs > 0)
 	}
 	s.w.netOut += uint64(len(out.Buf) - from)
-	if s.Replies.follow(); s.Replies.len() == 0 {
-		s.Replies.Keep()
+	if s.Replies.markImmediate(); s.Replies.len() == 0 {
+		s.Replies.ProtectOutput()
 	}
 }
 
@@ -151,16 +151,16 @@ func (s *Session) isParked() bool {
 	return s.input.held || s.blocked != nil && !s.blocked.claimed.Load()
 }
 
-const staleChannel = "__redis__:invalidate"
+const invalidateChannel = "__redis__:invalidate"
 
 // write writes a push message, or a message to a subscriber that other clients have named. Others cannot be told.
-func (t *Stale) write(w *reply.Writer, subscribed bool) {
+func (t *Invalidation) write(w *reply.Writer, subscribed bool) {
 	switch {
-	case t.Gone != 0:
+	case t.BrokenRedirect != 0:
 		if w.Resp3() {
 			w.Push(2)
 			w.BulkString("tracking-redir-broken")
-			w.Int(int64(t.Gone))
+			w.Int(int64(t.BrokenRedirect))
 		}
 		return
 	case w.Resp3():
@@ -169,7 +169,7 @@ func (t *Stale) write(w *reply.Writer, subscribed bool) {
 	case t.Redirected && subscribed:
 		w.Array(3)
 		w.BulkString("message")
-		w.BulkString(staleChannel)
+		w.BulkString(invalidateChannel)
 	default:
 		return
 	}

@@ -11,11 +11,11 @@ import (
 // Debugger debugs the next script of a client that has said SCRIPT DEBUG. Its methods are called on the session's loop.
 type Debugger interface {
 	// Begun tells whether the script has begun. From then on all that the client says is for the debugger.
-	Begun() bool
+	Started() bool
 	// Take takes the EVAL, or a command for the debugger.
-	Take(s *Session, r *LocalCall)
+	Handle(s *Session, r *LocalCall)
 	// End tells that the client has gone.
-	End()
+	Close()
 }
 
 const (
@@ -25,37 +25,37 @@ const (
 
 // debugged gives a command to the session's debugger, and tells whether it was for that. info and err are what resolve has said.
 func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.Error) bool {
-	if !s.Debugger.Begun() {
+	if !s.Debugger.Started() {
 		if err != "" || !saga.IsEval(info) {
 			return false
 		}
 		switch s.last = info; {
 		case info.Flags&command.BySHA != 0:
-			s.refuse(info, errDebugBySHA)
+			s.reject(info, errDebugBySHA)
 			return true
 		case s.tx.queue != nil:
-			s.refuse(info, errDebugInMulti)
+			s.reject(info, errDebugInMulti)
 			return true
 		}
 	}
 	s.router.unlockShard()
-	s.Debugger.Take(s, &LocalCall{Cmd: s.last, Args: args, Out: &s.Conn.W, DB: &s.DB})
+	s.Debugger.Handle(s, &LocalCall{Cmd: s.last, Args: args, Out: &s.Conn.W, DB: &s.DB})
 	return true
 }
 
 // Aside returns a function that carries out a call by messages for the client, with the rights that this has now. Any
 // goroutine may call it while the client waits. done is called once, when the reply is in call.Out.
 func (s *Session) Submitter() func(call *saga.Call, done func()) {
-	var of saga.Call
-	s.router.prepare(&of, nil)
+	var template saga.Call
+	s.router.prepareCall(&template, nil)
 	return func(call *saga.Call, done func()) {
 		if s.Server.Fenced() {
 			call.Out.Error(errFenced)
 			done()
 			return
 		}
-		call.Now, call.Client, call.NodeScope, call.Policy = time.Now().UnixMilli(), of.Client, of.NodeScope, of.Policy
-		call.Local, call.Post = s, s.posts.always
+		call.Now, call.Client, call.NodeScope, call.Policy = time.Now().UnixMilli(), template.Client, template.NodeScope, template.Policy
+		call.Local, call.Post = s, s.poster.postAlways
 		s.Server.Sagas.Submit(nil, call, done)
 	}
 }

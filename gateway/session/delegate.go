@@ -21,23 +21,23 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 		return false
 	}
 	w, conn := f.s.w, f.s.Conn
-	to, in := w.soleRemotePrimary(call)
+	to, keySlot := w.soleRemotePrimary(call)
 	if to == 0 {
 		return false
 	}
 	w.remote = wire.Request{
-		Cmd: call.Cmd, DB: call.DB, Proto: conn.W.Proto, Slot: in, Args: call.Args,
-		Epoch: f.topo.Assignments[w.srv.Env.Slots.Shard(in)].Epoch, Client: call.Client,
+		Cmd: call.Cmd, DB: call.DB, Proto: conn.W.Proto, Slot: keySlot, Args: call.Args,
+		Epoch: f.topo.Assignments[w.srv.Env.Slots.Shard(keySlot)].Epoch, Client: call.Client,
 	}
 	if call.User != nil {
 		w.remote.User = []byte(call.User.Name)
 	}
 	a := f.s.Replies.find(ticket)
-	f.tag(&w.remote, a)
-	sent := w.loop.Call(to, &w.remote, conn, (*delegated)(f), ticket)
+	f.setFlowControl(&w.remote, a)
+	sent := w.loop.Call(to, &w.remote, conn, (*delegatedCall)(f), ticket)
 	w.remote.Args = nil // they are the connection's
 	if sent {
-		f.departed(a)
+		f.markSent(a)
 	}
 	return sent
 }
@@ -46,32 +46,32 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 func (f *inflight) resendCall(r *retry) {
 	s := f.s
 	call := &saga.Call{Cmd: r.cmd, Args: r.args, DB: r.db}
-	s.router.prepare(call, &reply.Writer{Proto: s.Conn.W.Proto})
-	if s.w.driving++; !f.delegate(call, r.ticket) {
+	s.router.prepareCall(call, &reply.Writer{Proto: s.Conn.W.Proto})
+	if s.w.coordinating++; !f.delegate(call, r.ticket) {
 		f.coordinate(call, r.ticket)
 	}
 }
 
 // ownerOfAll returns the other node that has all keys of a call, 0 if there is none, and the slot of one of them. Of a SCAN
 // these are the keys that it probably reads.
-func (w *worker) soleRemotePrimary(call *saga.Call) (primary directory.MemberNumber, in uint16) {
+func (w *worker) soleRemotePrimary(call *saga.Call) (primary directory.MemberNumber, keySlot uint16) {
 	env := w.srv.Env
-	if in, ok := env.StartSlot(call); ok {
-		return env.Shards[env.Slots.Shard(in)].RemotePrimary(), in
+	if keySlot, ok := env.StartSlot(call); ok {
+		return env.Shards[env.Slots.Shard(keySlot)].RemotePrimary(), keySlot
 	}
 	if call.Cmd.Route != command.RouteSaga {
 		return 0, 0
 	}
 	for _, k := range w.keysOf(call.Cmd, call.Args) {
-		in = slot.Of(call.Args[k.Pos])
-		switch has := env.Shards[env.Slots.Shard(in)].RemotePrimary(); {
-		case has == 0 || primary != 0 && has != primary:
+		keySlot = slot.Of(call.Args[k.Pos])
+		switch node := env.Shards[env.Slots.Shard(keySlot)].RemotePrimary(); {
+		case node == 0 || primary != 0 && node != primary:
 			return 0, 0
 		default:
-			primary = has
+			primary = node
 		}
 	}
-	return primary, in
+	return primary, keySlot
 }
 
 // keysOf returns the positions of a command's keys, in memory of the loop.
@@ -85,40 +85,40 @@ func (w *worker) keysOf(info *command.Info, args [][]byte) []command.KeyPos {
 }
 
 // delegated gets the outcome of a call that was sent whole.
-type delegated inflight
+type delegatedCall inflight
 
 // Replied implements peer.Asker.
-func (d *delegated) Replied(ticket uint64, out []byte) {
-	d.s.posts.guard(func() {
-		d.s.w.driving--
-		(*inflight)(d).finished(ticket, out)
+func (d *delegatedCall) Replied(ticket uint64, out []byte) {
+	d.s.poster.runGuarded(func() {
+		d.s.w.coordinating--
+		(*inflight)(d).complete(ticket, out)
 	})
 }
 
 // Refused implements peer.Asker: this node coordinates the call.
-func (d *delegated) Refused(ticket uint64, request []byte) {
+func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 	s, f := d.s, (*inflight)(d)
-	s.posts.guard(func() {
+	s.poster.runGuarded(func() {
 		var r wire.Request
-		if s.Replies.find(ticket) == nil || s.posts.closed.Load() || wire.ParseCall(request, s.Server.Table, &r) != nil {
-			s.w.driving--
-			f.fail(ticket, errNodeBusy)
+		if s.Replies.find(ticket) == nil || s.poster.closed.Load() || wire.ParseCall(request, s.Server.Table, &r) != nil {
+			s.w.coordinating--
+			f.fail(ticket, errNodeUnreachable)
 			return
 		}
 		a := s.Replies.find(ticket)
-		f.returned(a)
+		f.markReturned(a)
 		call := &saga.Call{Cmd: r.Cmd, Args: words.Clone(r.Args), DB: r.DB, Allowance: a.allowance}
-		s.router.prepare(call, &reply.Writer{Proto: s.Conn.W.Proto})
+		s.router.prepareCall(call, &reply.Writer{Proto: s.Conn.W.Proto})
 		f.coordinate(call, ticket)
 	})
 }
 
 // Unknown implements peer.Asker.
-func (d *delegated) Unknown(ticket uint64, request []byte) {
+func (d *delegatedCall) Unknown(ticket uint64, request []byte) {
 	if a := d.s.Replies.find(ticket); len(request) > 0 && a != nil && a.info.CannotWrite() && a.startProbation() {
 		d.Refused(ticket, request)
 		return
 	}
-	d.s.w.driving--
+	d.s.w.coordinating--
 	(*inflight)(d).Unknown(ticket, nil)
 }

@@ -16,7 +16,7 @@ func TestDismissedClientsPopNothing(t *testing.T) {
 		list, blocked, other := keyAt(1, 0), tr.dial(0), tr.dial(1)
 		blocked.send(words("BLPOP", list, "0"))
 		tr.await("a blocked client", func() bool { return tr.nodes[0].Server.Stats.Blocked.Load() == 1 })
-		tr.nodes[0].Server.Dismiss()
+		tr.nodes[0].Server.DrainClients()
 		other.expect("RPUSH "+list+" a", ":1")
 		if got, err := blocked.value(); err != io.EOF {
 			t.Errorf("the blocked client gets %q, %v", got, err)
@@ -37,7 +37,7 @@ func TestDismissWaitsForReplies(t *testing.T) {
 	}))
 	<-busy
 	slow.expect("PING", "+PONG", "INCR "+keyAt(1, 0), "")
-	tr.nodes[0].Server.Dismiss()
+	tr.nodes[0].Server.DrainClients()
 	tr.stop(0)
 	if got, err := slow.value(); got != ":1" {
 		t.Errorf("the client gets %q, %v", got, err)

@@ -13,13 +13,13 @@ import (
 
 // router sends the commands of a session to where they run.
 type router struct {
-	s       *Session
-	locked  *shard.Handle // the shard whose mailbox the session owns now, nil: none
-	full    bool          // the node had no room when the command began
-	oom     reply.Error   // why a script that began then must not add data, "" if it may
-	fetched bool          // other nodes were asked for the scripts that the command needs
-	timing  *timing       // of the command that the client waits for, nil: it is not timed
-	unseen  [][]byte      // what MONITOR will show once the client's EXEC has ended
+	s              *Session
+	locked         *shard.Handle // the shard whose mailbox the session owns now, nil: none
+	outOfMemory    bool          // the node had no room when the command began
+	oom            reply.Error   // why a script that began then must not add data, "" if it may
+	scriptsFetched bool          // other nodes were asked for the scripts that the command needs
+	timing         *timing       // of the command that the client waits for, nil: it is not timed
+	pendingMonitor [][]byte      // what MONITOR will show once the client's EXEC has ended
 }
 
 // dispatch runs a command by its route.
@@ -27,9 +27,9 @@ func (r *router) dispatch(info *command.Info, args [][]byte) {
 	info = r.s.Server.Env.SingleKeyCommand(info, len(args))
 	switch info.Route {
 	case command.RouteSingle:
-		r.single(info, args)
+		r.runSingle(info, args)
 	case command.RouteLocal:
-		r.local(info, args)
+		r.runLocal(info, args)
 	case command.RouteRefuse:
 		r.s.Conn.W.Error(reply.Error("ERR '" + info.FullName + "' is not supported by this node"))
 	default:
@@ -39,24 +39,24 @@ func (r *router) dispatch(info *command.Info, args [][]byte) {
 		}
 		call := &r.s.w.call
 		*call = saga.Call{Cmd: info, Args: args, DB: r.s.DB}
-		r.call(call, nil)
+		r.runCall(call, nil)
 	}
 }
 
 // single runs a command on one key: at once if the session can take the ownership of the shard's
 // mailbox, which it keeps for the next command; otherwise by a message.
-func (r *router) single(info *command.Info, args [][]byte) {
+func (r *router) runSingle(info *command.Info, args [][]byte) {
 	s, env := r.s, r.s.Server.Env
 	key := info.KeyPos
 	var client engine.Client
 	if s.Tracking != nil || s.NoTouch {
 		client = s.engineClient()
 	}
-	in := slot.Of(args[key])
-	h := env.Shards[env.Slots.Shard(in)]
+	keySlot := slot.Of(args[key])
+	h := env.Shards[env.Slots.Shard(keySlot)]
 	if primary := h.RemotePrimary(); primary != 0 {
 		r.unlockShard()
-		s.inflight.forward(primary, keyCommand{info, s.DB, in, args, client})
+		s.inflight.forward(primary, keyCommand{info, s.DB, keySlot, args, client})
 		return
 	}
 	out := s.Replies.out()
@@ -66,35 +66,35 @@ func (r *router) single(info *command.Info, args [][]byte) {
 	}
 	req := &s.w.req
 	*req = engine.Request{
-		Cmd: info, DB: s.DB, Slot: in, Key: key, Args: args, Out: out, Now: s.w.clock(),
+		Cmd: info, DB: s.DB, Slot: keySlot, Key: key, Args: args, Out: out, Now: s.w.clock(),
 		Client: client, MaxElements: env.Slices.MaxInline,
 	}
 	if d := s.inflight.topo; d != nil {
 		req.Epoch = d.Assignments[h.Index].Epoch
 	}
 	if h != r.locked && !r.lockShard(h) {
-		s.inflight.postTo(h, req)
+		s.inflight.postToShard(h, req)
 		return
 	}
-	start, handed := len(out.Buf), s.Server.admission.handed.begun.Load()
+	start, handoffsBefore := len(out.Buf), s.Server.admission.handoffs.started.Load()
 	switch ok := h.Mailbox.Invoke(req); {
 	case !ok:
-		r.failedIn(out, start, reply.ErrInternal)
+		r.replaceWithError(out, start, reply.ErrInternal)
 	case req.Refused:
 		r.unlockShard()
-		s.inflight.reroute(keyCommand{info, s.DB, in, args, client})
+		s.inflight.reroute(keyCommand{info, s.DB, keySlot, args, client})
 	case req.Waits && h.Engine.Abandoned() && info.Flags&command.ReadOnly != 0:
 		r.unlockShard()
 		call := &s.w.call
 		*call = saga.Call{Cmd: env.Find(programs.LongRead), Args: args, DB: s.DB}
-		r.call(call, nil)
+		r.runCall(call, nil)
 	case req.Waits:
 		r.unlockShard()
-		s.inflight.postTo(h, req)
+		s.inflight.postToShard(h, req)
 	default:
 		s.w.inline++
-		if info.Flags&command.Write != 0 && s.Server.admission.handed.begun.Load() != handed {
-			r.followed(info, start)
+		if info.Flags&command.Write != 0 && s.Server.admission.handoffs.started.Load() != handoffsBefore {
+			r.deferReplyForHandoffs(info, start)
 		}
 	}
 }
@@ -121,14 +121,14 @@ func (r *router) unlockShard() {
 // call runs a command that spans shards: inline if all of its shards are free, else by messages. It
 // fills in the session's part of the call. then, if not nil, gets the reply instead of the client, on
 // the session's loop; the client waits meanwhile.
-func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
+func (r *router) runCall(call *saga.Call, then func(out *reply.Writer)) {
 	s, out := r.s, r.s.Replies.out()
 	if then != nil {
 		out = &reply.Writer{Proto: s.Conn.W.Proto}
 	}
-	r.prepare(call, out)
+	r.prepareCall(call, out)
 	if call.Cmd.Flags&command.Blocking != 0 {
-		call.Block = func(why *saga.Blocked) { s.block(call.Now, call, why) }
+		call.Block = func(block *saga.Blocked) { s.block(call.Now, call, block) }
 	}
 	if s.w.fenced {
 		call.Out.Error(errFenced)
@@ -138,59 +138,59 @@ func (r *router) call(call *saga.Call, then func(out *reply.Writer)) {
 	if then == nil && s.inflight.chain(call) {
 		return
 	}
-	if r.inline(call) {
+	if r.runInline(call) {
 		r.finish(call.Out, then)
 		return
 	}
 	s.Server.Stats.Messages.Add(1)
-	if then == nil && s.inflight.drive(call) {
+	if then == nil && s.inflight.runOnLoop(call) {
 		return
 	}
 	s.FlushStats() // the call may be INFO's
-	own := call.Clone()
-	own.Post = s.posts.always
+	owned := call.Clone()
+	owned.Post = s.poster.postAlways
 	if call.Block != nil {
-		own.Block = func(why *saga.Blocked) { s.block(own.Now, own, why) }
+		owned.Block = func(block *saga.Blocked) { s.block(owned.Now, owned, block) }
 	}
 	s.Conn.Pause()
 	var loop coordinator.Driver
 	if call.Block != nil && s.w.loop != nil && s.Server.Env.LoopSafe(call) {
 		loop = (*driver)(&s.inflight)
 	}
-	s.Server.Sagas.Submit(loop, own, func() { s.posts.whileOpen(func() { r.answer(own.Out, then) }) })
+	s.Server.Sagas.Submit(loop, owned, func() { s.poster.postIfOpen(func() { r.onCallReply(owned.Out, then) }) })
 }
 
 // prepare fills in the session's part of a call.
-func (r *router) prepare(call *saga.Call, out *reply.Writer) {
+func (r *router) prepareCall(call *saga.Call, out *reply.Writer) {
 	s := r.s
 	call.Now, call.Out, call.Local, call.Client = s.w.clock(), out, s, s.engineClient()
 	if s.User.Restricted {
 		call.User = s.User
 	}
-	if s.Link.Is(RoleMaster) { // the upstream server has already executed the command, so it must not be refused
+	if s.Link.Is(RoleUpstream) { // the upstream server has already executed the command, so it must not be refused
 		call.Allowance = engine.Unlimited
 	}
-	if s.Port.Cluster {
+	if s.Port.ClusterMode {
 		call.NodeScope = s.Server.Env.Topology.Load()
 	}
-	if s.input.settings.scarce() {
+	if s.input.settings.hasRestrictions() {
 		call.Admit = s.scriptCheck()
 	}
 }
 
 // answer takes the reply of a call that ran by messages. The reply is empty if the client has blocked:
 // whatever ends the wait answers.
-func (r *router) answer(out *reply.Writer, then func(*reply.Writer)) {
+func (r *router) onCallReply(out *reply.Writer, then func(*reply.Writer)) {
 	switch s := r.s; {
 	case s.blocked != nil || len(out.Buf) == 0:
 	case then == nil:
-		s.answer(out)
+		s.replyAndResume(out)
 	default:
 		s.Conn.Resume()
-		s.Replies.Keep()
+		s.Replies.ProtectOutput()
 		if r.finish(out, then); !s.Conn.Paused() { // else it waits for more
-			r.ended()
-			s.Replies.settle()
+			r.finishCommand()
+			s.Replies.applyReplyMode()
 		}
 		s.endIteration()
 	}
@@ -203,23 +203,23 @@ func (r *router) finish(out *reply.Writer, then func(*reply.Writer)) {
 	}
 	r.s.Conn.W.After = max(r.s.Conn.W.After, out.After)
 	if out.Errs > 0 {
-		r.s.w.erred(nil, out.Buf, out.Errs)
+		r.s.w.countErrors(nil, out.Buf, out.Errs)
 	}
 	then(out)
 }
 
 // inline runs the call on this goroutine. A panic of its program is answered
 // as an internal error.
-func (r *router) inline(call *saga.Call) (done bool) {
+func (r *router) runInline(call *saga.Call) (done bool) {
 	w, start := r.s.w, len(call.Out.Buf)
 	defer func() {
 		if p := recover(); p != nil {
-			w.srv.Recovered(p)
-			why := reply.ErrInternal
+			w.srv.RecordPanic(p)
+			reason := reply.ErrInternal
 			if w.runner != nil && w.runner.RolledBack() {
-				why = saga.ErrRolledBack
+				reason = saga.ErrRolledBack
 			}
-			r.failedIn(call.Out, start, why)
+			r.replaceWithError(call.Out, start, reason)
 			done = true
 		}
 	}()
@@ -234,7 +234,7 @@ func (r *router) inline(call *saga.Call) (done bool) {
 }
 
 // local runs a command of the connection.
-func (r *router) local(info *command.Info, args [][]byte) {
+func (r *router) runLocal(info *command.Info, args [][]byte) {
 	s, c := r.s, &r.s.w.local
 	*c = LocalCall{Cmd: info, Args: args, Out: &s.Conn.W, DB: &s.DB}
 	r.unlockShard()
@@ -249,7 +249,7 @@ func (r *router) local(info *command.Info, args [][]byte) {
 	out, start := &s.Conn.W, len(s.Conn.W.Buf)
 	out.Limit(s.Server.Env.Config.Load().ReplyLimit(engine.Normal))
 	if s.Server.commands[info.ID].Run(s, c); out.EndLimit() {
-		r.failedIn(out, start, reply.ErrTooLarge)
+		r.replaceWithError(out, start, reply.ErrTooLarge)
 	}
 }
 
@@ -258,30 +258,30 @@ func (r *router) local(info *command.Info, args [][]byte) {
 const actsOnConnection = command.NoScript | command.PubSub | command.MayReplicate
 
 // answer sends the reply that the connection was paused for, and resumes it.
-func (s *Session) answer(out *reply.Writer) {
-	if s.posts.closed.Load() {
+func (s *Session) replyAndResume(out *reply.Writer) {
+	if s.poster.closed.Load() {
 		return
 	}
 	s.Conn.Resume()
-	s.router.ended()
+	s.router.finishCommand()
 	s.Replies.write(out.Buf)
 	if out.Errs > 0 {
-		if s.w.erred(s.last, out.Buf, out.Errs); s.last.Spec == &execSpec {
+		if s.w.countErrors(s.last, out.Buf, out.Errs); s.last.Spec == &execSpec {
 			s.tx.countFailed(out.Buf)
 		}
 	}
-	s.Replies.settle()
+	s.Replies.applyReplyMode()
 	s.endIteration()
 }
 
 // ended ends the timing of the command that the client has waited for.
-func (r *router) ended() {
+func (r *router) finishCommand() {
 	t := r.timing
 	r.timing = nil
-	r.answered(t)
-	if r.unseen != nil {
-		r.s.feedMonitors(r.s.DB, r.unseen)
-		r.unseen = nil
+	r.finishTiming(t)
+	if r.pendingMonitor != nil {
+		r.s.feedMonitors(r.s.DB, r.pendingMonitor)
+		r.pendingMonitor = nil
 	}
 }
 
@@ -295,12 +295,12 @@ func (s *Session) Preparation(cmd *command.Info, args [][]byte) func() any {
 
 // RunLocal implements saga.Local.
 func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply.Writer, t *saga.Tx) {
-	if s.posts.closed.Load() {
-		out.Error(errGone)
+	if s.poster.closed.Load() {
+		out.Error(errConnClosed)
 		return
 	}
-	if s.tx.postponing && s.Server.wide(cmd, args) {
-		if c := &s.Server.commands[cmd.ID]; c.InTurn {
+	if s.tx.postponing && s.Server.isClusterWide(cmd, args) {
+		if c := &s.Server.commands[cmd.ID]; c.AlsoInTx {
 			c.Run(s, &LocalCall{Cmd: cmd, Args: args, Out: &reply.Writer{Proto: out.Proto}, Tx: t, DB: db})
 		}
 		out.Null() // splice replaces it
@@ -314,7 +314,7 @@ func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply
 	start := len(out.Buf)
 	defer func() { // a saga waits for the reply, even after a panic
 		if p := recover(); p != nil {
-			s.Server.Recovered(p)
+			s.Server.RecordPanic(p)
 			out.Buf = out.Buf[:start]
 			out.Error(reply.ErrInternal)
 		}

@@ -15,53 +15,53 @@ import (
 const (
 	// maxDriving is how many calls a loop may coordinate before sessions that have commands in flight wait with the
 	// next one: the state of all calls should fit into the processor's cache.
-	maxDriving = 128
+	maxCoordinated = 128
 	// maxPlanned is that for calls with plans. Few of them are under way, as the others wait in their groups. So whole
 	// pipelines are taken in, and each is answered by one write.
-	maxPlanned = 1024
+	maxCoordinatedPlans = 1024
 )
 
 // crowded tells whether the loop coordinates so many calls that a session with commands in flight waits with this one.
-func (w *worker) crowded(info *command.Info) bool {
-	return w.driving >= maxDriving && (w.driving >= maxPlanned || !w.srv.Env.HasPlan(info))
+func (w *worker) tooManyCalls(info *command.Info) bool {
+	return w.coordinating >= maxCoordinated && (w.coordinating >= maxCoordinatedPlans || !w.srv.Env.HasPlan(info))
 }
 
 // alarm gives a loop a turn within coordinator.GroupPatience, also if nothing else happens.
-type alarm struct {
-	conn *netloop.Conn // any of the loop's, also one that has ended
-	on   bool
+type wakeupTimer struct {
+	conn  *netloop.Conn // any of the loop's, also one that has ended
+	armed bool
 }
 
-func (a *alarm) set() {
-	if conn := a.conn; !a.on {
-		a.on = true
-		time.AfterFunc(coordinator.MaxBatchDelayMillis*time.Millisecond, func() { conn.PostLoop(func() { a.on = false }) })
+func (a *wakeupTimer) arm() {
+	if conn := a.conn; !a.armed {
+		a.armed = true
+		time.AfterFunc(coordinator.MaxBatchDelayMillis*time.Millisecond, func() { conn.PostLoop(func() { a.armed = false }) })
 	}
 }
 
 // drive runs a call whose keys are on several nodes as a saga that the session's own loop coordinates. It is false
 // if the call would keep the loop too long, or may block its client.
-func (f *inflight) drive(call *saga.Call) bool {
+func (f *inflight) runOnLoop(call *saga.Call) bool {
 	w := f.s.w
 	if w.loop == nil || call.Cmd.Flags&command.Blocking != 0 || !w.srv.Env.LoopSafe(call) {
 		return false
 	}
 	ticket := f.begin(call.Cmd)
-	w.driving++
+	w.coordinating++
 	switch {
-	case f.isSize(call.Cmd):
-		f.looks++
-		f.size(call, ticket)
+	case f.isClusterDBSize(call.Cmd):
+		f.keyspaceReads++
+		f.queueDBSize(call, ticket)
 		return true
 	case f.isKeyspaceRead(call.Cmd, call.Args):
-		f.looks++
+		f.keyspaceReads++
 	case call.Cmd.Route == command.RouteSaga && len(call.Queue) == 0 && !w.srv.Env.IsDynamic(call):
 		f.sagas++
 		for _, k := range w.keysOf(call.Cmd, call.Args) {
 			f.keys.add(call.Args[k.Pos])
 		}
 	default:
-		f.anywhere = true
+		f.anyKey = true
 	}
 	if f.delegate(call, ticket) {
 		return true
@@ -76,13 +76,13 @@ func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 	if w.batcher == nil {
 		w.batcher = w.srv.Sagas.NewBatcher()
 	}
-	w.alarm.conn = f.s.Conn
-	f.s.Replies.find(ticket).tell = w.batchInvalidations(call)
+	w.wakeup.conn = f.s.Conn
+	f.s.Replies.find(ticket).flushInvalidations = w.batchInvalidations(call)
 	if w.batcher.Add((*driver)(f), ticket, call) {
 		return
 	}
 	if f.post == nil {
-		f.post = f.s.posts.always
+		f.post = f.s.poster.postAlways
 	}
 	f.s.Server.Sagas.Drive((*driver)(f), ticket, call, f.post)
 }
@@ -99,7 +99,7 @@ func (f *inflight) chain(call *saga.Call) bool {
 		return false
 	}
 	ticket := f.begin(call.Cmd)
-	f.s.w.driving++
+	f.s.w.coordinating++
 	f.sagas++
 	f.s.w.batcher.AddOrdered((*driver)(f), ticket, call)
 	return true
@@ -118,10 +118,10 @@ func (d *driver) Post(f func()) { d.s.Conn.PostLoop(f) }
 
 // Done implements coordinator.Driver.
 func (d *driver) Done(ticket uint64, out []byte) {
-	d.s.w.driving--
-	d.s.Conn.Await()
+	d.s.w.coordinating--
+	d.s.Conn.AwaitCommit()
 	if f := (*inflight)(d); f.admitSagaReply(len(out)) {
-		f.finished(ticket, out)
+		f.complete(ticket, out)
 	}
 }
 

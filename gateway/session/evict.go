@@ -7,7 +7,7 @@ import (
 )
 
 // clientMemory keeps what all clients of the node take within maxmemory-clients.
-type clientMemory struct {
+type clientEviction struct {
 	mu sync.Mutex // held while all clients are weighed
 }
 
@@ -41,7 +41,7 @@ func (i *ClientInfo) limitedBytes(unsent int) int64 {
 
 // weigh counts the session's memory at the end of its turn, and evicts clients if together they use too much.
 func (s *Session) accountMemory() {
-	i := &s.public.info // Only this goroutine changes it.
+	i := &s.shared.info // Only this goroutine changes it.
 	n, announced := i.limitedBytes(max(int(s.Conn.Unsent()), len(s.Conn.W.Buf))), int64(i.LargeArgSize)
 	if !s.setMemoryUsage(n-announced) && announced == 0 {
 		return
@@ -57,8 +57,8 @@ func (srv *Server) EvictClients() { srv.evictClients(nil, 0) }
 
 // evictClients is EvictClients where one session has just been weighed. Its size is then weight, which includes the
 // output of its current turn. weighed may be nil.
-func (srv *Server) evictClients(weighed *Session, weight int64) {
-	limit, m := srv.Env.Config.Load().MaxClients, &srv.admission.memory
+func (srv *Server) evictClients(current *Session, currentBytes int64) {
+	limit, m := srv.Env.Config.Load().MaxClients, &srv.admission.eviction
 	if limit == 0 {
 		return
 	}
@@ -69,24 +69,24 @@ func (srv *Server) evictClients(weighed *Session, weight int64) {
 		bytes int64
 	}
 	var candidates []candidate
-	all := int64(0)
+	total := int64(0)
 	for _, s := range srv.Clients() {
 		i := s.Info()
-		c := candidate{s, weight}
-		if s != weighed {
+		c := candidate{s, currentBytes}
+		if s != current {
 			c.bytes = i.limitedBytes(i.Unsent)
 			s.setMemoryUsage(c.bytes - int64(i.LargeArgSize))
 		}
-		if all += c.bytes; !i.NoEvict && c.bytes > 0 {
+		if total += c.bytes; !i.NoEvict && c.bytes > 0 {
 			candidates = append(candidates, c)
 		}
 	}
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.bytes, a.bytes) })
 	for _, c := range candidates {
-		if all <= limit {
+		if total <= limit {
 			break
 		}
-		all -= c.bytes
+		total -= c.bytes
 		c.Kill()
 		srv.Stats.EvictedClients.Add(1)
 	}

@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	errFenced   reply.Error = "CLUSTERDOWN This node has lost touch with most of the cluster and must not serve"
-	errNodeDown reply.Error = "CLUSTERDOWN The node that has the key is down"
-	errNodeAway reply.Error = "CLUSTERDOWN The node that has the key is down: it is served again when that node is back, which has it on its disk"
-	errNodeBusy reply.Error = "CLUSTERDOWN The node that has the key cannot be reached, or takes too long to take over the key; nothing was done"
-	errOutcome  reply.Error = "UNKNOWN The connection to the node that has the key broke; it is unknown whether the command was carried out"
+	errFenced            reply.Error = "CLUSTERDOWN This node has lost touch with most of the cluster and must not serve"
+	errNodeDown          reply.Error = "CLUSTERDOWN The node that has the key is down"
+	errNodeDownPersisted reply.Error = "CLUSTERDOWN The node that has the key is down: it is served again when that node is back, which has it on its disk"
+	errNodeUnreachable   reply.Error = "CLUSTERDOWN The node that has the key cannot be reached, or takes too long to take over the key; nothing was done"
+	errOutcomeUnknown    reply.Error = "UNKNOWN The connection to the node that has the key broke; it is unknown whether the command was carried out"
 )
 
 // A command that cannot be sent, or is refused because its shard has moved, is retried for routePatience:
 // long enough for the last step of a move, to dial a stream, and for a copy to take over from a node that is down.
 const (
-	routeTimeout = 5 * time.Second
-	firstRetry   = time.Millisecond
-	lastRetry    = 50 * time.Millisecond
+	routeTimeout  = 5 * time.Second
+	minRetryDelay = time.Millisecond
+	maxRetryDelay = 50 * time.Millisecond
 )
 
 // keyCommand is a command on one key.
@@ -46,14 +46,14 @@ type retry struct {
 }
 
 // retries are the commands of a session that wait to be sent again; nil: there are none.
-type retries struct {
+type retryQueue struct {
 	list      []retry       // in the order of tickets
 	due       time.Time     // of the next attempt
-	wait      time.Duration // between that and the one after it
+	delay     time.Duration // between that and the one after it
 	scheduled bool          // retryAll will be called
 }
 
-func (r *retries) any() bool { return r != nil && len(r.list) > 0 }
+func (r *retryQueue) pending() bool { return r != nil && len(r.list) > 0 }
 
 // forward sends a command to the node that has its shard, unless a copy here will do.
 func (f *inflight) forward(primary directory.MemberNumber, c keyCommand) {
@@ -63,7 +63,7 @@ func (f *inflight) forward(primary directory.MemberNumber, c keyCommand) {
 	ticket := f.begin(f.s.last)
 	f.keys.add(c.args[c.cmd.KeyPos])
 	assigned := &f.topo.Assignments[f.s.Server.Env.Slots.Shard(c.slot)]
-	if assigned.Primary == primary && !f.retries.any() && !f.topo.LacksCommand(primary, c.cmd.Number) && f.request(assigned, &c, ticket) {
+	if assigned.Primary == primary && !f.retries.pending() && !f.topo.LacksCommand(primary, c.cmd.Number) && f.send(assigned, &c, ticket) {
 		return
 	}
 	c.args = words.Clone(c.args)
@@ -78,44 +78,44 @@ func (f *inflight) reroute(c keyCommand) {
 
 // request sends a command to a shard on another node. It is false if there is no stream, or the node is too
 // slow.
-func (f *inflight) request(to *directory.Assignment, c *keyCommand, ticket uint64) bool {
+func (f *inflight) send(to *directory.Assignment, c *keyCommand, ticket uint64) bool {
 	w, conn := f.s.w, f.s.Conn
 	w.remote = wire.Request{Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: to.Epoch, Client: c.client}
 	a := f.s.Replies.find(ticket)
-	f.tag(&w.remote, a)
+	f.setFlowControl(&w.remote, a)
 	ok := w.loop.Forward(to.Primary, &w.remote, conn, f, ticket)
 	w.remote.Args = nil // they are the connection's
 	if ok {
-		f.departed(a)
+		f.markSent(a)
 	}
 	return ok
 }
 
 // departed notes that a command was sent to its shard, returned that it was answered or refused.
-func (f *inflight) departed(a *awaited) {
+func (f *inflight) markSent(a *pendingReply) {
 	a.sent = true
 	f.sent++
 }
 
-func (f *inflight) returned(a *awaited) {
+func (f *inflight) markReturned(a *pendingReply) {
 	if a.sent {
 		a.sent = false
 		f.sent--
-		f.schedule()
+		f.scheduleRetry()
 	}
 }
 
 // Replied implements peer.Asker.
 func (f *inflight) Replied(ticket uint64, out []byte) {
-	f.s.posts.guard(func() { f.finished(ticket, out) })
+	f.s.poster.runGuarded(func() { f.complete(ticket, out) })
 }
 
 // Refused implements peer.Asker.
 func (f *inflight) Refused(ticket uint64, request []byte) {
-	f.s.posts.guard(func() {
+	f.s.poster.runGuarded(func() {
 		var r wire.Request
 		if err := wire.ParseRequest(append([]byte(nil), request...), f.s.Server.Table, &r); err != nil {
-			f.fail(ticket, errNodeBusy) // the peer has not returned what it was sent
+			f.fail(ticket, errNodeUnreachable) // the peer has not returned what it was sent
 			return
 		}
 		f.retry(ticket, keyCommand{r.Cmd, r.DB, r.Slot, r.Args, r.Client})
@@ -129,16 +129,16 @@ func (f *inflight) Unknown(ticket uint64, request []byte) {
 		f.Refused(ticket, request)
 		return
 	} else if reads {
-		f.s.posts.guard(func() { f.fail(ticket, errNodeDown) })
+		f.s.poster.runGuarded(func() { f.fail(ticket, errNodeDown) })
 		return
 	}
-	f.s.posts.guard(func() { f.fail(ticket, errOutcome) })
+	f.s.poster.runGuarded(func() { f.fail(ticket, errOutcomeUnknown) })
 }
 
 // startProbation reports whether a read may be sent again after the connection to its node broke, and restricts it if so.
 // The read may be what brought the node down, and must not do the same to the promoted replica. So it is sent again
 // only once, under the limits of engine.Probation, and not at all if it is a script, whose cost those do not bound.
-func (a *awaited) startProbation() bool {
+func (a *pendingReply) startProbation() bool {
 	if a.allowance == engine.Probation || a.info.Flags&command.NoScript != 0 {
 		return false
 	}
@@ -149,18 +149,18 @@ func (a *awaited) startProbation() bool {
 // retry queues a command, which owns its memory, to be sent again.
 func (f *inflight) retry(ticket uint64, c keyCommand) {
 	a := f.s.Replies.find(ticket)
-	if a == nil || f.s.posts.closed.Load() {
+	if a == nil || f.s.poster.closed.Load() {
 		return
 	}
 	now := time.Now()
 	if a.deadline.IsZero() {
 		a.deadline = now.Add(routeTimeout)
 	} else if now.After(a.deadline) {
-		f.fail(ticket, errNodeBusy)
+		f.fail(ticket, errNodeUnreachable)
 		return
 	}
 	if f.retries == nil {
-		f.retries = &retries{}
+		f.retries = &retryQueue{}
 	}
 	list := f.retries.list
 	at := len(list)
@@ -168,22 +168,22 @@ func (f *inflight) retry(ticket uint64, c keyCommand) {
 		at--
 	}
 	f.retries.list = slices.Insert(list, at, retry{c, ticket})
-	f.returned(a)
-	f.schedule()
+	f.markReturned(a)
+	f.scheduleRetry()
 }
 
 // schedule schedules the next attempt, if one is due. It waits until no command is with its shard any more: one
 // of them may be refused too, and must be sent again before the later ones.
-func (f *inflight) schedule() {
+func (f *inflight) scheduleRetry() {
 	r := f.retries
-	if !r.any() || f.sent > 0 || r.scheduled {
+	if !r.pending() || f.sent > 0 || r.scheduled {
 		return
 	}
 	r.scheduled = true
 	if wait := time.Until(r.due); wait > 0 {
-		time.AfterFunc(wait, func() { f.s.posts.whileOpen(f.retryAll) })
+		time.AfterFunc(wait, func() { f.s.poster.postIfOpen(f.retryAll) })
 	} else {
-		f.s.posts.whileOpen(f.retryAll)
+		f.s.poster.postIfOpen(f.retryAll)
 	}
 }
 
@@ -195,8 +195,8 @@ func (f *inflight) retryAll() {
 		return
 	}
 	f.topo = f.s.Server.Env.Topology.Load()
-	r.wait = min(max(2*r.wait, firstRetry), lastRetry)
-	r.due = time.Now().Add(r.wait)
+	r.delay = min(max(2*r.delay, minRetryDelay), maxRetryDelay)
+	r.due = time.Now().Add(r.delay)
 	f.burst++
 	for next := f.s.Replies.first; len(r.list) > 0; {
 		first := r.list[0]
@@ -209,24 +209,24 @@ func (f *inflight) retryAll() {
 		if first.ticket == next {
 			next++
 		}
-		why, sent := f.resend(&first)
-		if !sent && why == "" {
+		reason, sent := f.resend(&first)
+		if !sent && reason == "" {
 			if time.Now().Before(f.s.Replies.find(first.ticket).deadline) {
 				break
 			}
-			why = errNodeBusy
+			reason = errNodeUnreachable
 		}
 		r.list[0], r.list = retry{}, r.list[1:]
 		if !sent {
-			f.fail(first.ticket, why)
+			f.fail(first.ticket, reason)
 		}
 	}
-	f.schedule()
+	f.scheduleRetry()
 }
 
 // resend sends a command to its shard. If it is not sent, why is the error that the client gets, or empty if the
 // command can be retried.
-func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
+func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 	if r.cmd.Route != command.RouteSingle {
 		f.resendCall(r)
 		return "", true
@@ -236,12 +236,12 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 	assigned, h := &f.topo.Assignments[index], srv.Env.Shards[index]
 	now, remote := w.clock(), assigned.Primary != f.topo.Self
 	switch {
-	case remote && srv.down(f.topo, assigned.Primary):
+	case remote && srv.isDown(f.topo, assigned.Primary):
 		if f.topo.CanFailOver(assigned.Primary) { // its copy will take over
 			return "", false
 		}
 		if m := f.topo.Member(assigned.Primary); m != nil && m.DiskID != 0 {
-			return errNodeAway, false
+			return errNodeDownPersisted, false
 		}
 		return errNodeDown, false
 	case f.topo.LacksCommand(assigned.Primary, r.cmd.Number):
@@ -249,26 +249,26 @@ func (f *inflight) resend(r *retry) (why reply.Error, sent bool) {
 	case srv.Env.ScriptTracker.Busy() && r.cmd.Flags&command.AllowBusy == 0:
 		return srv.Env.ScriptTracker.BusyWith().BusyError(), false
 	case remote && srv.PeerNet.UnreachableMillis(assigned.Primary) >= routeTimeout.Milliseconds(): // it is up, and only the way to it is cut
-		return errNodeBusy, false
+		return errNodeUnreachable, false
 	case remote:
-		return "", f.request(assigned, &r.keyCommand, r.ticket)
+		return "", f.send(assigned, &r.keyCommand, r.ticket)
 	case w.fenced:
 		return errFenced, false
 	case h.RemotePrimary() != 0: // the shard has not arrived here yet
 		return "", false
 	}
 	a := f.s.Replies.find(r.ticket)
-	f.tell(h, &engine.Request{
+	f.postOwned(h, &engine.Request{
 		Cmd: r.cmd, DB: r.db, Slot: r.slot, Key: r.cmd.KeyPos, Args: r.args, Now: now, Epoch: assigned.Epoch,
 		Client: r.client, Limits: a.allowance,
 	}, r.ticket)
-	f.departed(a)
+	f.markSent(a)
 	return "", true
 }
 
 // down tells whether a member of d does not answer. It is true, too, for one that has left the cluster since:
 // its shards have moved.
-func (srv *Server) down(d *directory.Topology, number directory.MemberNumber) bool {
+func (srv *Server) isDown(d *directory.Topology, number directory.MemberNumber) bool {
 	m := d.Member(number)
 	return m == nil || m.State == directory.Down || srv.PeerNet.Suspected(number)
 }

@@ -182,7 +182,7 @@ func TestCopyTakesOver(t *testing.T) {
 			reader.send(slices.Concat(words("GET", lost), words("SET", lost, "unknown"), words("GET", near), words("GET", lost)))
 			waiting(3)
 			go func() { defer close(stopped); tr.stop(1) }()
-			tr.await("the end of the stream", func() bool { return !tr.nodes[0].Joined(2) })
+			tr.await("the end of the stream", func() bool { return !tr.nodes[0].Connected(2) })
 		})
 		<-stopped
 		c.send(slices.Concat(words("SET", lost, "x"), words("GET", near), words("GET", lost)))
@@ -246,7 +246,7 @@ func TestNodeLeavesWithCommandsUnderWay(t *testing.T) {
 			}
 		}
 		c.expect("GET "+key, "nil") // which the new owner has
-		tr.await("the end of the streams", func() bool { return !tr.nodes[0].Joined(2) })
+		tr.await("the end of the streams", func() bool { return !tr.nodes[0].Connected(2) })
 	})
 }
 

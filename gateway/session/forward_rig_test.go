@@ -73,7 +73,7 @@ func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, po
 	}
 	for _, g := range tr.nodes {
 		for _, m := range tr.dir.Members {
-			tr.await("a stream to "+m.Name, func() bool { return g.Joined(m.Number) })
+			tr.await("a stream to "+m.Name, func() bool { return g.Connected(m.Number) })
 		}
 	}
 	return tr
@@ -103,7 +103,7 @@ func (tr *troupe) follow(i int) {
 	}
 	mine := *tr.dir
 	mine.Self = directory.MemberNumber(i + 1)
-	tr.nodes[i].Follow(&mine)
+	tr.nodes[i].ApplyTopology(&mine)
 }
 
 // change makes a newer directory, of which nobody knows yet.

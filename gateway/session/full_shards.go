@@ -19,8 +19,8 @@ type fullShards struct {
 }
 
 type fullShardsReport struct {
-	shards []int
-	until  int64 // the Unix time in milliseconds at which the report expires
+	shards  []int
+	expires int64 // the Unix time in milliseconds at which the report expires
 }
 
 // NoteFullShards records which of a node's shards are full, and updates Limits.FullShards. A report expires unless it is
@@ -32,10 +32,10 @@ func (srv *Server) ReportFullShards(node directory.MemberNumber, shards []int) {
 	if f.reports == nil {
 		f.reports = map[directory.MemberNumber]fullShardsReport{}
 	}
-	f.reports[node] = fullShardsReport{shards, now + fullFor}
+	f.reports[node] = fullShardsReport{shards, now + fullReportTTLMillis}
 	var all []int
 	for _, report := range f.reports {
-		if report.until >= now {
+		if report.expires >= now {
 			all = append(all, report.shards...)
 		}
 	}

@@ -20,7 +20,7 @@ const (
 	histogramBuckets = 1 + octaves*perOctave
 )
 
-func bucketOf(took time.Duration) int {
+func bucketIndex(took time.Duration) int {
 	octave := bits.Len64(uint64(max(took, 1))) - 1
 	if octave < firstOctave {
 		return 0
@@ -29,7 +29,7 @@ func bucketOf(took time.Duration) int {
 }
 
 // Upper returns how long the calls in a bucket took at most.
-func Upper(bucket int) time.Duration {
+func BucketUpperBound(bucket int) time.Duration {
 	if bucket == 0 {
 		return 1 << firstOctave
 	}
@@ -38,12 +38,14 @@ func Upper(bucket int) time.Duration {
 }
 
 // within returns a time that the calls in a bucket may have taken.
-func within(bucket int) time.Duration { return Upper(bucket) - Upper(bucket)/16 }
+func bucketEstimate(bucket int) time.Duration {
+	return BucketUpperBound(bucket) - BucketUpperBound(bucket)/16
+}
 
 // Classes returns the counts in the classes of figures.Took.
-func (h *Histogram) Classes() (t figures.Took) {
+func (h *Histogram) Classes() (t figures.Histogram) {
 	for bucket, n := range h {
-		t[figures.RowOf(within(bucket))] += uint32(n)
+		t[figures.BucketOf(bucketEstimate(bucket))] += uint32(n)
 	}
 	return t
 }
@@ -71,17 +73,17 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 		}
 		lower := time.Duration(0)
 		if i > 0 {
-			lower = Upper(i - 1)
+			lower = BucketUpperBound(i - 1)
 		}
-		return lower + time.Duration((rank-0.5)/float64(n)*float64(Upper(i)-lower))
+		return lower + time.Duration((rank-0.5)/float64(n)*float64(BucketUpperBound(i)-lower))
 	}
-	return Upper(histogramBuckets - 1)
+	return BucketUpperBound(histogramBuckets - 1)
 }
 
 // histogram is a Histogram that loops add to.
-type histogram [histogramBuckets]atomic.Uint64
+type atomicHistogram [histogramBuckets]atomic.Uint64
 
-func (h *histogram) load() (all Histogram) {
+func (h *atomicHistogram) load() (all Histogram) {
 	for i := range h {
 		all[i] = h[i].Load()
 	}

@@ -17,9 +17,9 @@ func TestHistogram(t *testing.T) {
 		for i, log := range times {
 			times[i] = math.Exp(log)
 			took := time.Duration(times[i])
-			b := bucketOf(took)
-			if took >= Upper(b) || b > 0 && took < Upper(b-1) {
-				t.Fatalf("%v is in bucket %d, %v to %v", took, b, Upper(b-1), Upper(b))
+			b := bucketIndex(took)
+			if took >= BucketUpperBound(b) || b > 0 && took < BucketUpperBound(b-1) {
+				t.Fatalf("%v is in bucket %d, %v to %v", took, b, BucketUpperBound(b-1), BucketUpperBound(b))
 			}
 			h[b]++
 		}

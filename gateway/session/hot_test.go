@@ -134,9 +134,9 @@ func TestArrivalsDoNotAllocate(t *testing.T) {
 		t.Fatal("nothing is prepared for")
 	}
 	in := []byte(encode("SET key:1 value"))
-	list := []netloop.Arrival{{Session: c.session, In: in}, {Session: c.session, In: []byte(encode("GET key:2"))}}
+	list := []netloop.Input{{Session: c.session, In: in}, {Session: c.session, In: []byte(encode("GET key:2"))}}
 	both := func() {
-		c.server.Arrived(c.worker, list)
+		c.server.Prefetch(c.worker, list)
 		c.run(in)
 	}
 	both()

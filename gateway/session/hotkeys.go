@@ -13,13 +13,13 @@ import (
 // with what such a command takes on average; others are timed in any case, and count as they are.
 
 // hotKeys are what a loop has found since it told the node last.
-type hotKeys struct {
-	left    int    // quick commands until the next is picked
-	names   []byte // of samples, one after the other
-	samples []keySample
-	keys    []command.KeyPos // room for those of one command
-	top     figures.Top
-	told    time.Time
+type hotKeySampler struct {
+	untilNextSample int    // quick commands until the next is picked
+	names           []byte // of samples, one after the other
+	samples         []keySample
+	keys            []command.KeyPos // room for those of one command
+	top             figures.Top
+	lastReport      time.Time
 }
 
 type keySample struct {
@@ -31,29 +31,29 @@ type keySample struct {
 
 const (
 	// PickOne is of how many quick commands one is picked, on average. To find its key among those that are watched takes 50 ns.
-	PickOne = 64
+	FastSampleRatio = 64
 	// noteOne is the same of those that are timed.
-	noteOne = 8
+	timedSampleRatio = 8
 	// tellEvery is how often a loop tells.
-	tellEvery = 100 * time.Millisecond
+	hotKeyReportInterval = 100 * time.Millisecond
 	// largeWord is from which size on a shard may have taken over a word.
 	largeArgBytes = 1 << 10
 )
 
 // pick notes a quick command, and chooses the next.
-func (h *hotKeys) pick(info *command.Info, args [][]byte) {
-	h.left = 1 + rand.IntN(2*PickOne-1)
-	h.add(info, args, 0, PickOne)
+func (h *hotKeySampler) sampleFast(info *command.Info, args [][]byte) {
+	h.untilNextSample = 1 + rand.IntN(2*FastSampleRatio-1)
+	h.add(info, args, 0, FastSampleRatio)
 }
 
 // note notes some of the commands that have been timed.
-func (h *hotKeys) note(info *command.Info, args [][]byte, took time.Duration) {
-	if rand.IntN(noteOne) == 0 {
-		h.add(info, args, took, noteOne)
+func (h *hotKeySampler) sampleTimed(info *command.Info, args [][]byte, took time.Duration) {
+	if rand.IntN(timedSampleRatio) == 0 {
+		h.add(info, args, took, timedSampleRatio)
 	}
 }
 
-func (h *hotKeys) add(info *command.Info, args [][]byte, took time.Duration, calls float64) {
+func (h *hotKeySampler) add(info *command.Info, args [][]byte, took time.Duration, calls float64) {
 	at := info.KeyPos
 	if at <= 0 && len(args) <= maxFastArgs { // of several keys one stands for all, by chance
 		if keys, err := command.Keys(info, args, h.keys[:0]); err == nil && len(keys) > 0 {
@@ -67,7 +67,7 @@ func (h *hotKeys) add(info *command.Info, args [][]byte, took time.Duration, cal
 }
 
 // weigh adds up the samples of a turn, and tells the node now and then.
-func (h *hotKeys) weigh(s *Calls, now time.Time) {
+func (h *hotKeySampler) aggregate(s *CommandMetrics, now time.Time) {
 	from := 0
 	for _, k := range h.samples {
 		if k.took == 0 {
@@ -77,26 +77,26 @@ func (h *hotKeys) weigh(s *Calls, now time.Time) {
 		from = k.end
 	}
 	h.names, h.samples = h.names[:0], h.samples[:0]
-	if now.Sub(h.told) > tellEvery {
-		h.told = now
-		s.Hot.mu.Lock()
-		s.Hot.top.Merge(&h.top)
-		if t := s.Hot.tracking; t.Active(now) {
+	if now.Sub(h.lastReport) > hotKeyReportInterval {
+		h.lastReport = now
+		s.HotKeys.mu.Lock()
+		s.HotKeys.top.Merge(&h.top)
+		if t := s.HotKeys.tracking; t.Active(now) {
 			t.top.Merge(&h.top)
 		}
-		s.Hot.mu.Unlock()
+		s.HotKeys.mu.Unlock()
 		h.top.Clear()
 	}
 }
 
 // hotSeconds is for how many seconds hot keys are remembered.
-const hotSeconds = 600
+const hotKeyHistorySeconds = 600
 
 // HotKeys are the keys that have taken most time of this node's clients, second by second.
 type HotKeys struct {
 	mu       sync.Mutex
 	top      figures.Top  // of this second
-	past     []hotSecond  // the latest last
+	history  []hotSecond  // the latest last
 	tracking *HotTracking // nil: nobody has said HOTKEYS START
 }
 
@@ -106,26 +106,26 @@ type hotSecond struct {
 }
 
 // Between returns the hot keys from one Unix time to another, the hottest first, and how many seconds a second all keys took.
-func (h *HotKeys) Between(from, to int64) (keys []figures.Key, busy float64) {
+func (h *HotKeys) Between(from, to int64) (keys []figures.HotKey, busy float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var sum figures.Top
 	seconds := 0.0
-	for i := range h.past {
-		if s := &h.past[i]; s.at >= from && s.at <= to {
+	for i := range h.history {
+		if s := &h.history[i]; s.at >= from && s.at <= to {
 			sum.Merge(&s.top)
 			seconds++
 		}
 	}
-	sum = sum.Few()
+	sum = sum.Significant()
 	return sum.List(seconds), sum.Nanos() / 1e9 / max(seconds, 1)
 }
 
 // second ends a second, at a Unix time.
-func (h *HotKeys) second(at int64) {
+func (h *HotKeys) closeSecond(at int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.past = append(h.past[max(0, len(h.past)+1-hotSeconds):], hotSecond{at, h.top.Few()})
+	h.history = append(h.history[max(0, len(h.history)+1-hotKeyHistorySeconds):], hotSecond{at, h.top.Significant()})
 	h.top.Clear()
 }
 
@@ -140,10 +140,10 @@ type HotTracking struct {
 func (t *HotTracking) Active(now time.Time) bool { return t != nil && now.Before(t.Until) }
 
 // Keys returns the keys, with Busy in seconds, and how many seconds all keys took.
-func (t *HotTracking) Keys() ([]figures.Key, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
+func (t *HotTracking) Keys() ([]figures.HotKey, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
 
 // Track replaces the tracking, nil if there is none, by what f returns. Only f may use it.
-func (h *HotKeys) Track(f func(*HotTracking) *HotTracking) {
+func (h *HotKeys) UpdateTracking(f func(*HotTracking) *HotTracking) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.tracking = f(h.tracking)

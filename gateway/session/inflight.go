@@ -16,12 +16,12 @@ import (
 type inflight struct {
 	s *Session
 	// dir routes all of them, so that commands on one key take the same way and stay in order.
-	topo  *directory.Topology
-	keys  keySet // of all commands since none was in flight
-	sagas int    // how many of those were sagas
-	looks int    // how many of those were about all keys: DBSIZE and SCAN
+	topo          *directory.Topology
+	keys          keySet // of all commands since none was in flight
+	sagas         int    // how many of those were sagas
+	keyspaceReads int    // how many of those were about all keys: DBSIZE and SCAN
 	// anywhere tells that they may use any key: only scripts that join the same group may begin before they have ended.
-	anywhere bool
+	anyKey bool
 
 	sent int // how many were sent to their shards, without those in retries
 	// burst numbers the sets of requests that are in flight together, see wire.Burst.
@@ -29,7 +29,7 @@ type inflight struct {
 	// sagaBytes is the size of the replies to sagas since no command was in flight.
 	sagaBytes int
 
-	retries *retries
+	retries *retryQueue
 	post    func(func()) // posts.always, as sagas are given it
 }
 
@@ -38,42 +38,42 @@ type inflight struct {
 func (f *inflight) begin(info *command.Info) (ticket uint64) {
 	r := &f.s.Replies
 	if r.len() == 0 {
-		f.topo, f.keys = f.s.Server.Env.Topology.Load(), r.memory.keys.take()
+		f.topo, f.keys = f.s.Server.Env.Topology.Load(), r.pools.keys.get()
 		f.s.w.waiting++
 		f.burst, f.sagaBytes = f.burst+1, 0
 	}
 	ticket = r.push(info)
 	if r.muted || r.Mode != ReplyOn {
-		r.hold()
+		r.pauseUntilDrained()
 	}
 	return ticket
 }
 
 // finished takes the reply to a command, on the session's loop.
-func (f *inflight) finished(ticket uint64, out []byte) {
+func (f *inflight) complete(ticket uint64, out []byte) {
 	s, r := f.s, &f.s.Replies
 	a := r.find(ticket)
-	if a == nil || s.posts.closed.Load() {
+	if a == nil || s.poster.closed.Load() {
 		return
 	}
-	f.returned(a)
-	s.router.answered(a.timing)
-	if a.tell != nil {
-		a.tell()
+	f.markReturned(a)
+	s.router.finishTiming(a.timing)
+	if a.flushInvalidations != nil {
+		a.flushInvalidations()
 	}
-	a.timing, a.tell = nil, nil
+	a.timing, a.flushInvalidations = nil, nil
 	if len(out) > 0 && out[0] == '-' {
-		s.w.erred(a.info, out, 1)
+		s.w.countErrors(a.info, out, 1)
 	} else if isExec(a.info) {
 		if n := s.tx.countFailed(out); n > 0 {
-			s.w.erred(nil, out, n)
+			s.w.countErrors(nil, out, n)
 		}
 	}
-	r.put(ticket, out)
+	r.complete(ticket, out)
 	if r.len() == 0 {
 		s.w.waiting--
-		r.memory.giveKeySet(f.keys)
-		f.topo, f.keys, f.sagas, f.looks, f.anywhere, f.retries = nil, keySet{}, 0, 0, false, nil
+		r.pools.putKeySet(f.keys)
+		f.topo, f.keys, f.sagas, f.keyspaceReads, f.anyKey, f.retries = nil, keySet{}, 0, 0, false, nil
 	}
 	if !r.emitting && (len(r.ready) > 0 || r.len() == 0) {
 		r.emitting = true
@@ -85,10 +85,10 @@ func (f *inflight) finished(ticket uint64, out []byte) {
 	}
 }
 
-func (f *inflight) fail(ticket uint64, why reply.Error) {
+func (f *inflight) fail(ticket uint64, reason reply.Error) {
 	w := reply.Writer{Proto: f.s.Conn.W.Proto}
-	w.Error(why)
-	f.finished(ticket, w.Buf)
+	w.Error(reason)
+	f.complete(ticket, w.Buf)
 }
 
 // Emit implements peer.Emitter: it sends the replies that are in order, and resumes a connection that has waited
@@ -96,50 +96,50 @@ func (f *inflight) fail(ticket uint64, why reply.Error) {
 func (f *inflight) Emit() {
 	s, r := f.s, &f.s.Replies
 	r.emitting = false
-	if s.posts.closed.Load() {
+	if s.poster.closed.Load() {
 		return
 	}
 	s.Conn.BorrowBuffer()
 	r.write(r.ready)
 	r.emitted()
-	if r.len() == 0 && r.holding {
-		r.holding = false
+	if r.len() == 0 && r.paused {
+		r.paused = false
 		s.Conn.Resume()
-		r.settle()
+		r.applyReplyMode()
 		s.endIteration()
 	}
 	s.Conn.Flush()
-	s.closeOverLimit()
+	s.enforceLimits()
 }
 
 // mayOvertake tells whether a command may run while others are in flight. Commands on the same key must run in
 // their order. Those on one key do, as they go to one node on one stream. A saga may have to start again, so it must
 // share no key with the commands before and after it.
-func (f *inflight) mayOvertake(args [][]byte) bool {
+func (f *inflight) canPipeline(args [][]byte) bool {
 	s, r := f.s, &f.s.Replies
 	info, err := s.Server.Table.Resolve(args)
 	if err != "" || s.Debugger != nil ||
-		s.tx.queue != nil || r.Mode != ReplyOn || f.retries.any() ||
-		r.len() >= maxInFlight || r.early+len(r.behind.Buf) >= maxEarly || f.topo != s.Server.Env.Topology.Load() {
+		s.tx.queue != nil || r.Mode != ReplyOn || f.retries.pending() ||
+		r.len() >= maxInFlight || r.earlyBytes+len(r.immediate.Buf) >= maxEarlyBytes || f.topo != s.Server.Env.Topology.Load() {
 		return false
 	}
-	if f.anywhere {
+	if f.anyKey {
 		call := saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: s.engineClient()}
-		return s.Server.Env.ScriptKeys(&call) > 0 && f.canChain(&call) && (info.Flags&command.BySHA == 0 || s.Server.KnowsScript(args[1]))
+		return s.Server.Env.ScriptKeys(&call) > 0 && f.canChain(&call) && (info.Flags&command.BySHA == 0 || s.Server.HasScript(args[1]))
 	}
-	if f.looks > 0 || info.Route == command.RouteBroadcast { // what is behind a DBSIZE must not count, and what is before it must
-		return f.looks == r.len() && f.isKeyspaceRead(info, args)
+	if f.keyspaceReads > 0 || info.Route == command.RouteBroadcast { // what is behind a DBSIZE must not count, and what is before it must
+		return f.keyspaceReads == r.len() && f.isKeyspaceRead(info, args)
 	}
 	switch info = s.Server.Env.SingleKeyCommand(info, len(args)); info.Route {
 	case command.RouteSingle:
-		return f.sagas == 0 || !f.keys.has(args[info.KeyPos])
+		return f.sagas == 0 || !f.keys.mayContain(args[info.KeyPos])
 	case command.RouteSaga:
-		if info.Flags&command.Blocking != 0 || s.w.crowded(info) || s.Server.Env.IsDynamic(&saga.Call{Cmd: info, Args: args}) {
+		if info.Flags&command.Blocking != 0 || s.w.tooManyCalls(info) || s.Server.Env.IsDynamic(&saga.Call{Cmd: info, Args: args}) {
 			return false
 		}
 		keys := s.w.keysOf(info, args)
 		for _, k := range keys {
-			if f.keys.has(args[k.Pos]) {
+			if f.keys.mayContain(args[k.Pos]) {
 				return f.canChain(&saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: s.engineClient()})
 			}
 		}
@@ -150,37 +150,37 @@ func (f *inflight) mayOvertake(args [][]byte) bool {
 
 // postTo posts a request to its shard on this node, as a message that owns its memory, and pauses the connection
 // until the reply is there.
-func (f *inflight) postTo(h *shard.Handle, req *engine.Request) {
+func (f *inflight) postToShard(h *shard.Handle, req *engine.Request) {
 	f.s.Server.Stats.Posted.Add(1)
-	own := *req
-	own.Args, own.MaxElements = words.Clone(req.Args), 0
+	owned := *req
+	owned.Args, owned.MaxElements = words.Clone(req.Args), 0
 	ticket := f.begin(f.s.last)
-	own.Epoch = f.topo.Assignments[h.Index].Epoch // the shard may move away, and back, before it runs
-	f.s.Replies.hold()                            // on one node a client's commands run one after the other
-	f.tell(h, &own, ticket)
+	owned.Epoch = f.topo.Assignments[h.Index].Epoch // the shard may move away, and back, before it runs
+	f.s.Replies.pauseUntilDrained()                 // on one node a client's commands run one after the other
+	f.postOwned(h, &owned, ticket)
 }
 
 // tell is postTo for a request that owns its memory and has a ticket. If the shard has left, the command is retried.
-func (f *inflight) tell(h *shard.Handle, own *engine.Request, ticket uint64) {
-	own.Out = &reply.Writer{Proto: f.s.Conn.W.Proto}
-	own.Refused = false
+func (f *inflight) postOwned(h *shard.Handle, owned *engine.Request, ticket uint64) {
+	owned.Out = &reply.Writer{Proto: f.s.Conn.W.Proto}
+	owned.Refused = false
 	done := func() {
-		f.s.posts.whileOpen(func() {
-			if own.Refused {
-				f.retry(ticket, keyCommand{own.Cmd, own.DB, own.Slot, own.Args, own.Client})
+		f.s.poster.postIfOpen(func() {
+			if owned.Refused {
+				f.retry(ticket, keyCommand{owned.Cmd, owned.DB, owned.Slot, owned.Args, owned.Client})
 			} else {
-				f.finished(ticket, own.Out.Buf)
+				f.complete(ticket, owned.Out.Buf)
 			}
 		})
 	}
-	handed := &f.s.Server.admission.handed
-	before := handed.begun.Load()
-	own.Done = func() {
-		if own.Cmd.Flags&command.Write != 0 && !own.Refused && handed.begun.Load() != before { // as router.followed
-			handed.after(done)
+	handoffs := &f.s.Server.admission.handoffs
+	before := handoffs.started.Load()
+	owned.Done = func() {
+		if owned.Cmd.Flags&command.Write != 0 && !owned.Refused && handoffs.started.Load() != before { // as router.followed
+			handoffs.after(done)
 		} else {
 			done()
 		}
 	}
-	h.Send(own)
+	h.Send(owned)
 }

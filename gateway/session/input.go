@@ -16,9 +16,9 @@ type input struct {
 	extents       []*data.Extent    // of the large words of the command in progress
 	largeArgBytes int               // their bytes
 	size          int               // bytes that the session got in this turn
-	parsed        [][]byte          // a command with large words that has waited for that, nil: none
+	heldArgs      [][]byte          // a command with large words that has waited for that, nil: none
 	held          bool              // a command waits for the end of CLIENT PAUSE
-	seen          int64             // when the last input came, Unix milliseconds
+	lastActive    int64             // when the last input came, Unix milliseconds
 }
 
 // refresh applies settings that have changed.
@@ -33,37 +33,37 @@ func (in *input) refresh(l *Limits, authed bool) {
 }
 
 // wordTrailer is the two bytes that follow a word.
-const wordTrailer = 2
+const crlfLen = 2
 
 // begin starts to read a large word, if rest, an unfinished command, ends in one, into memory that a
 // shard can take over.
-func (in *input) begin(c *netloop.Conn, w *worker, rest []byte) (consumed int) {
-	begin, size := in.parser.Detach(rest, &in.limits)
+func (in *input) beginLargeArg(c *netloop.Conn, w *worker, rest []byte) (consumed int) {
+	prefix, size := in.parser.Detach(rest, &in.limits)
 	if size == 0 {
 		return 0
 	}
-	w.netIn -= uint64(len(begin)) // received counts them, and so does the caller
-	in.largeArg.Begin(c, begin, size+wordTrailer, &w.srv.Stats.Arriving)
+	w.netIn -= uint64(len(prefix)) // received counts them, and so does the caller
+	in.largeArg.Begin(c, prefix, size+crlfLen, &w.srv.Stats.Arriving)
 	return len(rest)
 }
 
 // received gives the parser the large word. It is false if some of it has not arrived yet.
-func (in *input) received(c *netloop.Conn, w *worker) bool {
-	if !in.largeArg.Whole(c) {
+func (in *input) finishLargeArg(c *netloop.Conn, w *worker) bool {
+	if !in.largeArg.Complete(c) {
 		return false
 	}
 	e, all := in.largeArg.Take()
 	in.extents = append(in.extents, e)
 	in.largeArgBytes += len(all)
 	w.netIn += uint64(len(all))
-	n := len(all) - wordTrailer
+	n := len(all) - crlfLen
 	in.parser.Attach(e.Offer(all[:n:n]))
 	return true
 }
 
 // end releases the large words of a command that has run, or whose client has gone.
-func (in *input) end() {
-	in.largeArg.Drop()
+func (in *input) releaseLargeArgs() {
+	in.largeArg.Release()
 	for _, e := range in.extents {
 		e.Withdraw()
 	}

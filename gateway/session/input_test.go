@@ -8,7 +8,7 @@ import (
 )
 
 // sized returns a text of n bytes, another one for each seed.
-func sized(seed, n int) string {
+func dbSizeRequest(seed, n int) string {
 	piece := fmt.Sprintf("%d,", seed)
 	return strings.Repeat(piece, n/len(piece)+1)[:n]
 }
@@ -16,7 +16,7 @@ func sized(seed, n int) string {
 // largeCommands returns commands that keep large words, and what each answers. i makes keys
 // and values differ.
 func largeCommands(key func(i int) string, i int) (commands [][]string, replies []string) {
-	a, b := sized(i, 33_000), sized(i+1, 300_000)
+	a, b := dbSizeRequest(i, 33_000), dbSizeRequest(i+1, 300_000)
 	k, l := key(2*i), key(2*i+1)
 	for _, c := range [][]string{
 		{"SET", k, b}, {"+OK"}, {"GETSET", k, a}, {"$" + b}, {"APPEND", k, b}, {":333000"}, {"GET", k}, {"$" + a + b},
@@ -81,7 +81,7 @@ func TestHalfOfALargeWord(t *testing.T) {
 		var clients []*rawClient
 		for i := range 40 {
 			c := tr.dial(0)
-			c.send(fmt.Appendf(words("PING"), "*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$%d\r\n%s", announced, sized(i, sent)))
+			c.send(fmt.Appendf(words("PING"), "*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$%d\r\n%s", announced, dbSizeRequest(i, sent)))
 			c.read()
 			clients = append(clients, c)
 		}

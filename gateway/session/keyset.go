@@ -5,9 +5,9 @@ import "hash/maphash"
 // keySet is a Bloom filter of keys. Its size keeps false positives rare for sixteen large commands in
 // flight. The zero value is empty; it takes memory with the first key.
 type keySet struct {
-	bits *[keySetWords]uint64
-	few  [16]uint8 // indexes of the words that the first keys have set, so that clear is cheap
-	keys int
+	bits       *[keySetWords]uint64
+	dirtyWords [16]uint8 // indexes of the words that the first keys have set, so that clear is cheap
+	keys       int
 }
 
 const (
@@ -18,7 +18,7 @@ const (
 var keySeed = maphash.MakeSeed()
 
 // places returns the two bits of a key.
-func (b *keySet) places(key []byte) (one, two uint32) {
+func (b *keySet) bitPositions(key []byte) (one, two uint32) {
 	h := maphash.Bytes(keySeed, key)
 	return uint32(h) & keySetMask, uint32(h>>32) & keySetMask
 }
@@ -27,20 +27,20 @@ func (b *keySet) add(key []byte) {
 	if b.bits == nil {
 		b.bits = new([keySetWords]uint64)
 	}
-	one, two := b.places(key)
+	one, two := b.bitPositions(key)
 	b.bits[one/64] |= 1 << (one % 64)
 	b.bits[two/64] |= 1 << (two % 64)
-	if 2*b.keys < len(b.few) {
-		b.few[2*b.keys], b.few[2*b.keys+1] = uint8(one/64), uint8(two/64)
+	if 2*b.keys < len(b.dirtyWords) {
+		b.dirtyWords[2*b.keys], b.dirtyWords[2*b.keys+1] = uint8(one/64), uint8(two/64)
 	}
 	b.keys++
 }
 
-func (b *keySet) has(key []byte) bool {
+func (b *keySet) mayContain(key []byte) bool {
 	if b.keys == 0 {
 		return false
 	}
-	one, two := b.places(key)
+	one, two := b.bitPositions(key)
 	return b.bits[one/64]>>(one%64)&1 != 0 && b.bits[two/64]>>(two%64)&1 != 0
 }
 
@@ -48,8 +48,8 @@ func (b *keySet) clear() {
 	switch {
 	case b.keys == 0:
 		return
-	case 2*b.keys <= len(b.few):
-		for _, at := range b.few[:2*b.keys] {
+	case 2*b.keys <= len(b.dirtyWords):
+		for _, at := range b.dirtyWords[:2*b.keys] {
 			b.bits[at] = 0
 		}
 	default:

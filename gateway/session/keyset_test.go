@@ -9,7 +9,7 @@ import (
 // left after clear, whether there were few keys or many.
 func TestKeySet(t *testing.T) {
 	var b keySet
-	if b.has([]byte("key")) {
+	if b.mayContain([]byte("key")) {
 		t.Error("a key in the empty set")
 	}
 	for _, keys := range []int{1, 8, 9, 160} {
@@ -18,7 +18,7 @@ func TestKeySet(t *testing.T) {
 		}
 		wrong := 0
 		for i := range 10000 {
-			switch has := b.has(fmt.Append(nil, "key", i)); {
+			switch has := b.mayContain(fmt.Append(nil, "key", i)); {
 			case i < keys && !has:
 				t.Fatalf("of %d keys, %d is missed", keys, i)
 			case i >= keys && has:
@@ -30,7 +30,7 @@ func TestKeySet(t *testing.T) {
 		}
 		b.clear()
 		for i := range 10000 {
-			if b.has(fmt.Append(nil, "key", i)) {
+			if b.mayContain(fmt.Append(nil, "key", i)) {
 				t.Fatalf("after %d keys and clear, %d is found", keys, i)
 			}
 		}

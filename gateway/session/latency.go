@@ -6,13 +6,13 @@ import (
 )
 
 // Event is something of which LATENCY tells when it took long.
-type Event uint8
+type LatencyEvent uint8
 
 // The events. Redis has others, of forks and files.
 const (
-	CommandEvent       Event = iota // a client's command, timed as for SLOWLOG
-	EvictionCycleEvent              // to evict keys until there is room, or until the time for that is over
-	EvictionDelEvent                // to evict one key
+	CommandEvent       LatencyEvent = iota // a client's command, timed as for SLOWLOG
+	EvictionCycleEvent                     // to evict keys until there is room, or until the time for that is over
+	EvictionDelEvent                       // to evict one key
 	eventCount
 )
 
@@ -20,13 +20,13 @@ const (
 var EventNames = [eventCount]string{"command", "eviction-cycle", "eviction-del"}
 
 // Latency is what LATENCY tells of this node.
-type Latency struct {
+type LatencyMonitor struct {
 	mu     sync.Mutex
-	events [eventCount]History
+	events [eventCount]LatencyHistory
 }
 
 // History has the slowest of an event in each second in which one took longer than latency-monitor-threshold.
-type History struct {
+type LatencyHistory struct {
 	Spikes []Spike // oldest first
 	Worst  int64   // milliseconds, since the last reset
 }
@@ -39,7 +39,7 @@ const MaxSpikes = 160
 
 // Note notes how long an event took that has just ended, if that is as long as threshold, which is in milliseconds; 0:
 // nothing is noted.
-func (l *Latency) Note(e Event, took time.Duration, threshold int64) {
+func (l *LatencyMonitor) Record(e LatencyEvent, took time.Duration, threshold int64) {
 	millis := took.Milliseconds()
 	if threshold == 0 || millis < threshold {
 		return
@@ -60,7 +60,7 @@ func (l *Latency) Note(e Event, took time.Duration, threshold int64) {
 }
 
 // History returns a copy of what is kept of an event.
-func (l *Latency) History(e Event) History {
+func (l *LatencyMonitor) History(e LatencyEvent) LatencyHistory {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := l.events[e]
@@ -69,10 +69,10 @@ func (l *Latency) History(e Event) History {
 }
 
 // Reset forgets an event, and tells whether there was anything.
-func (l *Latency) Reset(e Event) bool {
+func (l *LatencyMonitor) Reset(e LatencyEvent) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	some := len(l.events[e].Spikes) > 0
-	l.events[e] = History{}
-	return some
+	hadSpikes := len(l.events[e].Spikes) > 0
+	l.events[e] = LatencyHistory{}
+	return hadSpikes
 }

@@ -17,7 +17,7 @@ func TestLeaseIsLookedAtAfterEachRead(t *testing.T) {
 	if got := string(c.conn.W.Buf); got != "$-1\r\n" {
 		t.Fatalf("with a lease: %q", got)
 	}
-	c.server.Serve(clock.Now() - time.Millisecond)
+	c.server.RenewLease(clock.Now() - time.Millisecond)
 	c.conn.W.Buf = c.conn.W.Buf[:0]
 	c.session.Data(get)
 	if got := string(c.conn.W.Buf); !strings.HasPrefix(got, "-CLUSTERDOWN") {

@@ -20,17 +20,17 @@ import (
 // endTurn ends the session's turn: it updates Info, and closes the connection if it has too much
 // unsent output.
 func (s *Session) endIteration() {
-	if s.posts.stale.some.Load() {
+	if s.poster.invalidations.pending.Load() {
 		s.flushInvalidations()
 	}
 	if s.User == acl.Nobody {
 		s.closeDeletedUser()
 	}
-	s.Publish(0)
-	s.closeOverLimit()
+	s.UpdateInfo(0)
+	s.enforceLimits()
 }
 
-func (s *Session) closeOverLimit() {
+func (s *Session) enforceLimits() {
 	if !s.Link.Is(RoleClient) {
 		return // what waits for a replica is in its stream
 	}
@@ -55,23 +55,23 @@ const (
 )
 
 // scarce tells whether there is a limit that commands must be checked against.
-func (l *Limits) scarce() bool {
-	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Master != nil || l.FullShards != nil
+func (l *Limits) hasRestrictions() bool {
+	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Upstream != nil || l.FullShards != nil
 }
 
 // SetDiskFull tells whether the disk has no room for the node's log. Then writes are refused before they are executed.
 func SetDiskFull(limits *atomic.Pointer[Limits], full bool) {
 	for {
 		old := limits.Load()
-		now := *old
-		if now.DiskFull = full; limits.CompareAndSwap(old, &now) {
+		next := *old
+		if next.DiskFull = full; limits.CompareAndSwap(old, &next) {
 			return
 		}
 	}
 }
 
 // Scarce returns why a command with these flags, which another node has sent, must not run here.
-func (srv *Server) Scarce(flags command.Flag) reply.Error {
+func (srv *Server) CheckForwarded(flags command.Flag) reply.Error {
 	l := srv.Limits.Load()
 	if l.MaxMemory > 0 && srv.outOfMemory(nil) && flags&command.DenyOOM != 0 {
 		return errOOM
@@ -104,30 +104,30 @@ func (srv *Server) checkWritable(l *Limits, flags command.Flag) reply.Error {
 
 // FewCopies tells whether some keys have fewer copies than min-replicas-to-write asks for.
 func (srv *Server) TooFewReplicas(l *Limits) bool {
-	return int(srv.admission.spare.Load()) < l.MinReplicas
+	return int(srv.admission.minInSync.Load()) < l.MinReplicas
 }
 
 // scarce returns why a command must not run now. As in Redis keys are evicted before any command, and whether there is
 // room is decided then for all that it does.
 func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Error {
-	if why := s.checkImport(info, args); why != "" {
-		return why
+	if reason := s.checkImport(info, args); reason != "" {
+		return reason
 	}
 	l := s.input.settings
-	if s.router.full, s.router.oom = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
+	if s.router.outOfMemory, s.router.oom = false, ""; l.MaxMemory > 0 || l.FullShards != nil {
 		r := &s.router
-		if r.full = s.Server.outOfMemory(r.locked); r.full {
+		if r.outOfMemory = s.Server.outOfMemory(r.locked); r.outOfMemory {
 			r.oom = errOOM
 		}
-		if s.posts.stale.some.Load() {
+		if s.poster.invalidations.pending.Load() {
 			s.flushInvalidations() // which keys were evicted, before the reply
 		}
 		switch {
-		case r.full && s.tx.queue != nil && info.Flags&command.Immediate == 0: // the queue takes memory in any case
+		case r.outOfMemory && s.tx.queue != nil && info.Flags&command.Immediate == 0: // the queue takes memory in any case
 			return errOOM
 		case info.Flags&command.DenyOOM != 0:
-			if why := s.checkMemory(info, args); why != "" {
-				return why
+			if reason := s.checkMemory(info, args); reason != "" {
+				return reason
 			}
 		case info.Flags&command.MayReplicate != 0: // a script, which may come to need memory
 			r.oom = s.checkMemory(info, args)
@@ -140,9 +140,9 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 // if the command has no keys and this node has no room. A command on one key is sent to the node that has it in any case,
 // which judges for itself, unless it is part of a transaction.
 func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
-	others, fullShards := &s.Server.admission.full, s.input.settings.FullShards
+	fullPeers, fullShards := &s.Server.admission.full, s.input.settings.FullShards
 	now := s.w.clock()
-	if !s.router.full && others.until.Load() < now && fullShards == nil {
+	if !s.router.outOfMemory && fullPeers.until.Load() < now && fullShards == nil {
 		return ""
 	}
 	env, keys := s.Server.Env, s.w.keysOf(info, args)
@@ -150,13 +150,13 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	for _, k := range keys {
 		index := env.Slots.Shard(slot.Of(args[k.Pos]))
 		switch primary := env.Shards[index].RemotePrimary(); {
-		case primary == 0 && s.router.full, primary != 0 && !checkedByPrimary && others.nodes[primary].Load() >= now:
+		case primary == 0 && s.router.outOfMemory, primary != 0 && !checkedByPrimary && fullPeers.nodes[primary].Load() >= now:
 			return errOOM
 		case !checkedByPrimary && slices.Contains(fullShards, index):
 			return reply.ErrShardFull
 		}
 	}
-	if len(keys) == 0 && s.router.full {
+	if len(keys) == 0 && s.router.outOfMemory {
 		return errOOM
 	}
 	return ""
@@ -169,13 +169,13 @@ type fullNodes struct {
 }
 
 // fullFor is how long a node counts as full after it has said so, in milliseconds.
-const fullFor = 5000
+const fullReportTTLMillis = 5000
 
 // NoteFull notes whether another node has said that it has no room.
 func (srv *Server) ReportFull(node directory.MemberNumber, full bool) {
 	f, until := &srv.admission.full, int64(0)
 	if full {
-		until = time.Now().UnixMilli() + fullFor
+		until = time.Now().UnixMilli() + fullReportTTLMillis
 		f.until.Store(until)
 	}
 	f.nodes[node].Store(until)
@@ -212,7 +212,7 @@ func (l *Limits) mayDebug(c *netloop.Conn) bool {
 // they are blocked or subscribed, and of clients whose output is over its soft limit for too long. It
 // is called about once a second. now is in Unix milliseconds.
 func (srv *Server) ReapIdle(now int64) {
-	if srv.admission.unreaped.Load() {
+	if srv.admission.reapingPaused.Load() {
 		return
 	}
 	srv.recountClientMemory()
@@ -221,21 +221,21 @@ func (srv *Server) ReapIdle(now int64) {
 		oldest = now - int64(seconds)*1000
 	}
 	for _, s := range srv.reapable(oldest, now) {
-		s.posts.whileOpen(func() {
-			if s.public.info.authExpired(srv.Limits.Load(), now) {
+		s.poster.postIfOpen(func() {
+			if s.shared.info.authExpired(srv.Limits.Load(), now) {
 				s.Conn.Close()
 			}
-			if s.input.seen < oldest && s.blocked == nil && s.Subs == 0 && !s.Monitors && s.Link.Is(RoleClient) {
+			if s.input.lastActive < oldest && s.blocked == nil && s.Subs == 0 && !s.Monitors && s.Link.Is(RoleClient) {
 				s.Conn.Close()
 			}
-			s.closeOverLimit()
+			s.enforceLimits()
 		})
 	}
 	srv.EvictClients()
 }
 
 // PauseReaping makes a server's ReapIdle do nothing, or ends that.
-func (srv *Server) PauseReaping(paused bool) { srv.admission.unreaped.Store(paused) }
+func (srv *Server) PauseReaping(paused bool) { srv.admission.reapingPaused.Store(paused) }
 
 // reapable returns the clients that ReapIdle must check: those last seen before oldest, those with
 // unsent output, and those that have exceeded auth-timeout.
@@ -244,7 +244,7 @@ func (srv *Server) reapable(oldest, now int64) (list []*Session) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 	for _, s := range srv.clients {
-		if info := s.Info(); info.Unsent > 0 || info.Seen < oldest || info.authExpired(limits, now) {
+		if info := s.Info(); info.Unsent > 0 || info.LastActive < oldest || info.authExpired(limits, now) {
 			list = append(list, s)
 		}
 	}
@@ -254,20 +254,20 @@ func (srv *Server) reapable(oldest, now int64) (list []*Session) {
 // Kill ends another client's connection. Clients does not list it any more, and no more of its input
 // is read.
 func (s *Session) Kill() {
-	s.public.killed.Store(true)
+	s.shared.killed.Store(true)
 	s.Server.removeSession(s)
 	s.Conn.Post(s.Conn.Close)
 }
 
 // Postpone pauses the connection. The caller must call answer once, from any goroutine, to send the
 // reply and resume it.
-func (s *Session) Postpone() (answer func(write func(*reply.Writer))) {
+func (s *Session) Postpone() (respond func(write func(*reply.Writer))) {
 	s.Conn.Pause()
 	return func(write func(*reply.Writer)) {
-		s.posts.whileOpen(func() {
+		s.poster.postIfOpen(func() {
 			out := &reply.Writer{Proto: s.Conn.W.Proto}
 			write(out)
-			s.answer(out)
+			s.replyAndResume(out)
 		})
 	}
 }
@@ -291,7 +291,7 @@ func (srv *Server) WatchScripts(now int64) {
 	for _, slow := range srv.Env.ScriptTracker.Tick(now, srv.Limits.Load().BusyMillis) {
 		slog.Warn("slow script: "+slow.Kind.KillCommand()+" ends it", "client", slow.Client, "millis", slow.Millis)
 	}
-	if busy, tell := srv.Env.ScriptTracker.Announcement(); tell {
+	if busy, changed := srv.Env.ScriptTracker.Announcement(); changed {
 		srv.broadcastBusy(busy)
 	}
 	if srv.Env.ScriptTracker.Busy() {

@@ -19,17 +19,17 @@ import (
 // master (gateway/importer).
 
 // Role is what a connection is for.
-type Role uint8
+type ConnRole uint8
 
 const (
-	RoleClient     Role = iota
-	RoleDownstream      // it gets the replication stream
-	RoleMaster          // it brings the commands of the master that the cluster follows
+	RoleClient     ConnRole = iota
+	RoleDownstream          // it gets the replication stream
+	RoleUpstream            // it brings the commands of the master that the cluster follows
 )
 
 // ReplicationLink is what a connection has to do with replication.
 type ReplicationLink struct {
-	Role Role
+	Role ConnRole
 	// Host, Port, RDBOnly and NoKeys are what REPLCONF has said.
 	Host            string
 	Port            int
@@ -38,7 +38,7 @@ type ReplicationLink struct {
 }
 
 // Is tells whether the connection has this role. l may be nil.
-func (l *ReplicationLink) Is(r Role) bool {
+func (l *ReplicationLink) Is(r ConnRole) bool {
 	return l == nil && r == RoleClient || l != nil && l.Role == r
 }
 
@@ -71,7 +71,7 @@ type DownstreamStatus struct {
 }
 
 // SyncCounts counts how replicas have begun.
-type SyncCounts struct{ Full, Resumed, Lapsed uint64 }
+type SyncCounts struct{ Full, Resumed, ResumeFailures uint64 }
 
 // Add counts a replica, which may have asked to resume.
 func (c *SyncCounts) Add(resumed, asked bool) {
@@ -80,36 +80,36 @@ func (c *SyncCounts) Add(resumed, asked bool) {
 		return
 	}
 	if c.Full++; asked {
-		c.Lapsed++
+		c.ResumeFailures++
 	}
 }
 
 // Replication are the settings of replication.
 type Replication struct {
 	MinReplicas            int           // min-replicas-to-write, 0: any number will do
-	Ping                   time.Duration // repl-ping-replica-period
+	PingPeriod             time.Duration // repl-ping-replica-period
 	Timeout                time.Duration // repl-timeout
-	Linger                 time.Duration // repl-backlog-ttl, 0: for ever
-	Master                 *Master       // nil: the cluster follows none
+	BacklogTTL             time.Duration // repl-backlog-ttl, 0: for ever
+	Upstream               *Upstream     // nil: the cluster follows none
 	MasterUser, MasterAuth string        // for a master whose URL names none
 	ReadOnly               bool          // replica-read-only
 	ServeStale             bool          // replica-serve-stale-data
 }
 
 // Master is what the cluster follows. The catalog has it as JSON.
-type Master struct {
+type Upstream struct {
 	ID    string                 `json:"id"`   // is another one for each import
 	Node  directory.MemberNumber `json:"node"` // that has the link
 	URL   string                 `json:"url"`  // with its password; empty: files that a client sends
 	Host  string                 `json:"host"`
 	Port  int                    `json:"port"`
-	State MasterState            `json:"-"` // as its node has said last
+	State UpstreamState          `json:"-"` // as its node has said last
 	// RequestedBy describes the client that started the import.
 	RequestedBy string `json:"requested_by"`
 }
 
 // Address returns the master's host and port, or "files".
-func (m *Master) Address() string {
+func (m *Upstream) Address() string {
 	if m.URL == "" {
 		return m.Host
 	}
@@ -117,26 +117,26 @@ func (m *Master) Address() string {
 }
 
 // Orphaned tells whether the node that has the link is down or gone. It could not say so in State.
-func (m *Master) Orphaned(srv *Server) bool {
+func (m *Upstream) Orphaned(srv *Server) bool {
 	node := srv.Env.Topology.Load().Member(m.Node)
 	return node == nil || node.State == directory.Down
 }
 
 // StateAt returns the state of the link as a node knows it.
-func (m *Master) StateAt(srv *Server) MasterState {
-	if m.State == MasterUp && m.Orphaned(srv) {
-		return MasterDown
+func (m *Upstream) EffectiveState(srv *Server) UpstreamState {
+	if m.State == UpstreamUp && m.Orphaned(srv) {
+		return UpstreamDown
 	}
 	return m.State
 }
 
 // MasterState is the state of the link to a master, as ROLE names it.
-type MasterState string
+type UpstreamState string
 
 const (
-	MasterDown    MasterState = "connect" // the keys are whole, but may be old
-	MasterLoading MasterState = "sync"    // only some of the keys are there
-	MasterUp      MasterState = "connected"
+	UpstreamDown    UpstreamState = "connect" // the keys are whole, but may be old
+	UpstreamLoading UpstreamState = "sync"    // only some of the keys are there
+	UpstreamUp      UpstreamState = "connected"
 )
 
 // Importer follows the master. Any goroutine may call its methods.
@@ -160,19 +160,19 @@ const (
 // readOnly tells whether a session must not write, as the cluster follows a master.
 func (s *Session) writesForbidden() bool {
 	l := s.input.settings
-	return l.Master != nil && l.ReadOnly && !s.Link.Is(RoleMaster)
+	return l.Upstream != nil && l.ReadOnly && !s.Link.Is(RoleUpstream)
 }
 
 // masterDown tells whether a session must not read, as the keys may be older than the master's.
 func (s *Session) upstreamDown() bool {
 	l := s.input.settings
-	return l.Master != nil && !l.ServeStale && l.Master.StateAt(s.Server) != MasterUp && !s.Link.Is(RoleMaster)
+	return l.Upstream != nil && !l.ServeStale && l.Upstream.EffectiveState(s.Server) != UpstreamUp && !s.Link.Is(RoleUpstream)
 }
 
 // following returns why a session must not run a command while the cluster follows a master.
 func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 	l := s.input.settings
-	if l.Master == nil || s.Link.Is(RoleMaster) {
+	if l.Upstream == nil || s.Link.Is(RoleUpstream) {
 		return ""
 	}
 	switch flags := s.Server.Env.FlagsOf(info, args); {
@@ -180,7 +180,7 @@ func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 		return errReadOnly
 	case s.upstreamDown() && flags&command.Stale == 0:
 		return errMasterDown
-	case l.Master.State == MasterLoading && (len(info.Keys) > 0 || info.Flags&command.ReadOnly != 0 && info.Flags&command.Loading == 0):
+	case l.Upstream.State == UpstreamLoading && (len(info.Keys) > 0 || info.Flags&command.ReadOnly != 0 && info.Flags&command.Loading == 0):
 		return errImporting
 	}
 	return ""
@@ -190,9 +190,9 @@ func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 func (srv *Server) UnblockForImport() {
 	w := reply.Writer{}
 	w.Error(errDemoted)
-	for _, b := range srv.blocked() {
-		if b.why.Waiter.Claim() {
-			b.answer(w.Buf)
+	for _, b := range srv.blockedCommands() {
+		if b.block.Waiter.Claim() {
+			b.reply(w.Buf)
 		}
 	}
 }
@@ -202,8 +202,8 @@ func (srv *Server) UpstreamOpener(remote string) netloop.Opener {
 	return func(c *netloop.Conn, w any) netloop.Session {
 		c.Remote = remote
 		s := newSession(&Port{server: srv, Number: srv.Ports.Plain.Number}, c, w.(*worker))
-		s.User, s.Authed, s.NoEvict, s.Link = acl.Node, true, true, &ReplicationLink{Role: RoleMaster}
-		s.Publish(0)
+		s.User, s.Authed, s.NoEvict, s.Link = acl.Node, true, true, &ReplicationLink{Role: RoleUpstream}
+		s.UpdateInfo(0)
 		srv.mu.Lock()
 		defer srv.mu.Unlock()
 		srv.clients[s.ID] = s
@@ -213,7 +213,7 @@ func (srv *Server) UpstreamOpener(remote string) netloop.Opener {
 
 // Do runs a program by messages, and returns its error reply, if any. It is for goroutines that may wait. The saga may still
 // use args if ctx has ended.
-func Do(ctx context.Context, srv *Server, name string, args ...[]byte) error {
+func RunProgram(ctx context.Context, srv *Server, name string, args ...[]byte) error {
 	call := &saga.Call{
 		Cmd: srv.Env.Find(name), Args: append([][]byte{nil}, args...), Now: time.Now().UnixMilli(),
 		Out: &reply.Writer{Proto: reply.RESP2}, Post: func(f func()) { go f() },

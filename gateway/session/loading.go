@@ -12,7 +12,7 @@ import (
 // answers clients like a Redis that loads its files, so that they try again. The zero value is the
 // state of a node that serves.
 type loading struct {
-	why atomic.Pointer[reply.Error] // what commands are refused with, nil: the node serves
+	reason atomic.Pointer[reply.Error] // what commands are refused with, nil: the node serves
 	// cluster is what an operator can do meanwhile, nil: nothing.
 	cluster atomic.Pointer[Recoverer]
 	// mu is read-locked by sessions that work while the node loads, and locked while it gets its
@@ -21,9 +21,9 @@ type loading struct {
 }
 
 // Load puts the node into the state of loading, or changes the reason. why is a text for people.
-func (srv *Server) Load(why string) {
-	err := reply.Error("LOADING Troupe is starting: " + why)
-	srv.loading.why.Store(&err)
+func (srv *Server) SetLoading(reason string) {
+	err := reply.Error("LOADING Troupe is starting: " + reason)
+	srv.loading.reason.Store(&err)
 }
 
 // Waits tells what an operator can do with a node that loads, as it waits for others.
@@ -46,15 +46,15 @@ func (srv *Server) Recoverer() Recoverer {
 
 // Loading returns why the node does not serve yet, "" if it does.
 func (srv *Server) Loading() reply.Error {
-	if why := srv.loading.why.Load(); why != nil {
-		return *why
+	if reason := srv.loading.reason.Load(); reason != nil {
+		return *reason
 	}
 	return ""
 }
 
 // Loaded ends the loading. open gives the node its shards and settings while no session works.
 // Connections stay open, with new client numbers.
-func (srv *Server) Loaded(open func() error) error {
+func (srv *Server) FinishLoading(open func() error) error {
 	srv.loading.mu.Lock()
 	defer srv.loading.mu.Unlock()
 	if err := open(); err != nil {
@@ -69,21 +69,21 @@ func (srv *Server) Loaded(open func() error) error {
 		s.revalidateLogin(srv.Limits.Load().Users)
 		srv.clients[s.ID] = s
 	}
-	srv.loading.why.Store(nil)
+	srv.loading.reason.Store(nil)
 	return nil
 }
 
 // Inspect runs look, which may read the node's shards from any goroutine: a node that loads does not get them meanwhile.
-func (srv *Server) Inspect(look func()) {
+func (srv *Server) Inspect(f func()) {
 	if srv.Loading() != "" {
 		srv.loading.mu.RLock()
 		defer srv.loading.mu.RUnlock()
 	}
-	look()
+	f()
 }
 
 // awaits tells whether a command is refused while the node loads: by Redis's flag, or because it needs
 // shards or other nodes.
-func awaits(info *command.Info) bool {
+func rejectedWhileLoading(info *command.Info) bool {
 	return info.Flags&command.Loading == 0 || info.Flags&command.MayReplicate != 0 || len(info.Keys) > 0
 }

@@ -57,7 +57,7 @@ func (srv *Server) UsedMemory() int64 { return srv.Env.Memory.Used() + srv.Overh
 
 const (
 	// bufferGrain is the unit in which a client's buffers count, so that the usual turn changes nothing.
-	bufferGrain = 4 << 10
+	bufferGranularity = 4 << 10
 	// forgotten stands in public.buffered once the session has ended.
 	sessionRemoved = -1
 )
@@ -67,14 +67,14 @@ const (
 // goroutine.
 func (s *Session) setMemoryUsage(n int64) (grown bool) {
 	if n != sessionRemoved {
-		n = max(n, 0) &^ (bufferGrain - 1)
+		n = max(n, 0) &^ (bufferGranularity - 1)
 	}
 	for {
-		before := s.public.buffered.Load()
+		before := s.shared.buffered.Load()
 		if before == n || before == sessionRemoved {
 			return false
 		}
-		if s.public.buffered.CompareAndSwap(before, n) {
+		if s.shared.buffered.CompareAndSwap(before, n) {
 			s.Server.Memory.clients.Add(max(n, 0) - before)
 			return n > before
 		}

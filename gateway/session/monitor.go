@@ -22,13 +22,13 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 		return
 	}
 	if s.run(info, args); info.Spec == &execSpec && s.Conn.Paused() && s.Replies.len() == 0 { // the commands of one in flight were shown
-		s.router.unseen = shown
+		s.router.pendingMonitor = shown
 		return
 	}
 	s.feedMonitors(s.DB, shown)
 }
 
-func (s *Session) feedMonitors(db int, args [][]byte) { s.Server.Hub.Show(s, db, args) }
+func (s *Session) feedMonitors(db int, args [][]byte) { s.Server.Hub.FeedMonitors(s, db, args) }
 
 // showQueue shows the commands of a transaction, each with the database that it is for.
 func (s *Session) monitorQueue(queue []saga.Queued, db int) {

@@ -13,47 +13,47 @@ import (
 // transaction is what a client has begun by MULTI and WATCH.
 type transaction struct {
 	s          *Session
-	queue      *queue // nil: outside of MULTI
+	queue      *multiQueue // nil: outside of MULTI
 	watches    []saga.Watch
 	watchError reply.Error     // of a WATCH that has failed since the last EXEC, DISCARD or UNWATCH
 	watchBytes int             // the total length of the keys in watches, unless that is empty
 	running    []*command.Info // the commands of the last EXEC
 	postponing bool            // some commands of the running transaction run after it, see splice.go
-	selected   func(db int)    // sets the database that a transaction has selected
+	setDB      func(db int)    // sets the database that a transaction has selected
 }
 
 // queue is the commands between MULTI and EXEC.
-type queue struct {
+type multiQueue struct {
 	commands []saga.Queued
 	failed   bool       // one was refused: EXEC will be too
 	args     words.List // of commands
 }
 
 // add queues a command.
-func (q *queue) add(info *command.Info, args [][]byte) {
+func (q *multiQueue) add(info *command.Info, args [][]byte) {
 	q.commands = append(q.commands, saga.Queued{Cmd: info, Args: q.args.Clone(args)})
 }
 
 // keptQueue and keptWords are the most commands and bytes of a transaction whose memory the loop
 // keeps for the next one.
 const (
-	keptQueue         = 64
+	maxReusedCommands = 64
 	maxReusedArgBytes = 16 << 10
 )
 
 // newQueue returns an empty queue.
-func (w *worker) newQueue() *queue {
+func (w *worker) newQueue() *multiQueue {
 	q := w.queue
 	if q == nil {
-		return &queue{}
+		return &multiQueue{}
 	}
 	w.queue = nil
 	return q
 }
 
 // recycle keeps the memory of a queue that nobody reads any more.
-func (w *worker) recycle(q *queue) {
-	if len(q.commands) > keptQueue || q.args.Size() > maxReusedArgBytes {
+func (w *worker) recycleQueue(q *multiQueue) {
+	if len(q.commands) > maxReusedCommands || q.args.Size() > maxReusedArgBytes {
 		return
 	}
 	clear(q.commands)
@@ -98,13 +98,13 @@ func exec(s *Session, r *LocalCall) {
 	if !q.failed && s.router.fetchScripts(r.Cmd, r.Args, q.commands) {
 		return
 	}
-	why := s.checkQueueRestrictions(q)
+	reason := s.checkQueueRestrictions(q)
 	if t.watchError != "" { // Clients pipeline WATCH, so they may have sent EXEC before they saw its error.
-		why = "WATCH failed: " + t.watchError
+		reason = "WATCH failed: " + t.watchError
 	}
-	if t.queue = nil; why != "" {
+	if t.queue = nil; reason != "" {
 		t.unwatch()
-		r.Out.Error(abortedBy(why))
+		r.Out.Error(errExecAbort(reason))
 		return
 	}
 	if q.failed {
@@ -115,38 +115,38 @@ func exec(s *Session, r *LocalCall) {
 	if s.User.Restricted {
 		s.checkQueueACL(q.commands)
 	}
-	if t.selected == nil {
-		t.selected = func(db int) { s.DB = db }
+	if t.setDB == nil {
+		t.setDB = func(db int) { s.DB = db }
 	}
 	watches, db := t.watches, s.DB
 	t.watches = nil
 	call := &s.w.call
-	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands, Watches: watches, OnSelect: t.selected}
+	*call = saga.Call{Cmd: s.Server.Env.Find(saga.ExecName), Args: r.Args, DB: s.DB, Queue: q.commands, Watches: watches, OnSelect: t.setDB}
 	later := t.postpone(q.commands)
-	t.expect(q.commands)
+	t.recordCommands(q.commands)
 	if len(watches) == 0 && len(later) == 0 {
 		s.countQueue(q.commands, db)
-		ticket, start, from, errs := s.Replies.next(), s.w.began, len(r.Out.Buf), r.Out.Errs
-		s.router.call(call, nil) // which copies what outlives it
+		ticket, start, from, errs := s.Replies.nextTicket(), s.w.lastTimedStart, len(r.Out.Buf), r.Out.Errs
+		s.router.runCall(call, nil) // which copies what outlives it
 		if r.Out.Errs > errs {
 			t.countFailed(r.Out.Buf[from:])
 		}
-		if s.input.settings.Slow.timed() {
-			s.router.timed(ticket, start, time.Since(start), q.logged)
+		if s.input.settings.Slow.enabled() {
+			s.router.submitSlowlog(ticket, start, time.Since(start), q.appendSlowlogArgs)
 		}
-		s.w.recycle(q)
+		s.w.recycleQueue(q)
 		return
 	}
-	start := s.w.began
+	start := s.w.lastTimedStart
 	// The shards must keep the watches until the saga has checked them.
-	s.router.call(call, func(out *reply.Writer) {
+	s.router.runCall(call, func(out *reply.Writer) {
 		s.Server.unwatch(watches)
 		if v, _ := reply.Parse(out.Buf); !v.Null() {
 			s.countQueue(q.commands, db)
 			t.countFailed(out.Buf)
 		}
-		if s.input.settings.Slow.timed() {
-			s.router.answered(&timing{start: start, args: q.logged(nil)})
+		if s.input.settings.Slow.enabled() {
+			s.router.finishTiming(&timing{start: start, args: q.appendSlowlogArgs(nil)})
 		}
 		if len(later) == 0 {
 			s.Conn.W.Raw(out.Buf)
@@ -167,7 +167,7 @@ func (s *Session) countQueue(queue []saga.Queued, db int) {
 }
 
 // flags returns the flags that any of the commands has.
-func (q *queue) flags(env *saga.Env) (all command.Flag) {
+func (q *multiQueue) flags(env *saga.Env) (all command.Flag) {
 	for i := range q.commands {
 		all |= env.FlagsOf(q.commands[i].Cmd, q.commands[i].Args)
 	}
@@ -175,21 +175,21 @@ func (q *queue) flags(env *saga.Env) (all command.Flag) {
 }
 
 // refusal returns why a transaction must not run now.
-func (s *Session) checkQueueRestrictions(q *queue) reply.Error {
+func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 	l := s.input.settings
-	if !l.scarce() {
+	if !l.hasRestrictions() {
 		return ""
 	}
 	for i := range q.commands {
 		c := &q.commands[i]
 		flags := s.Server.Env.FlagsOf(c.Cmd, c.Args)
 		if flags&command.DenyOOM != 0 {
-			if why := s.checkMemory(c.Cmd, c.Args); why != "" {
-				return why
+			if reason := s.checkMemory(c.Cmd, c.Args); reason != "" {
+				return reason
 			}
 		}
-		if why := cmp.Or(s.checkImport(c.Cmd, c.Args), s.Server.checkWritable(l, flags)); why != "" {
-			return why
+		if reason := cmp.Or(s.checkImport(c.Cmd, c.Args), s.Server.checkWritable(l, flags)); reason != "" {
+			return reason
 		}
 	}
 	return ""
@@ -204,7 +204,7 @@ func watch(s *Session, r *LocalCall) {
 	db, keys := s.DB, words.Clone(r.Args[1:])
 	call := &s.w.call
 	*call = saga.Call{Cmd: s.Server.Env.Find(saga.WatchName), Args: r.Args, DB: db}
-	s.router.call(call, func(out *reply.Writer) {
+	s.router.runCall(call, func(out *reply.Writer) {
 		var failure reply.Error
 		if v, _ := reply.Parse(out.Buf); v.IsError() {
 			failure = reply.Error(v.Bulk)

@@ -12,32 +12,32 @@ import (
 
 // admission keeps clients, their commands, or the replies to them, back.
 type admission struct {
-	dismissed  atomic.Bool // see Dismiss
-	unreaped   atomic.Bool // ReapIdle does nothing, for DEBUG PAUSE-CRON
-	pause      atomic.Pointer[pause]
-	mu         sync.Mutex   // while pause is made longer
-	spare      atomic.Int32 // see directory.Spare
-	full       fullNodes
-	fullShards fullShards
-	handed     handovers
-	memory     clientMemory
+	draining      atomic.Bool // see Dismiss
+	reapingPaused atomic.Bool // ReapIdle does nothing, for DEBUG PAUSE-CRON
+	pause         atomic.Pointer[pause]
+	mu            sync.Mutex   // while pause is made longer
+	minInSync     atomic.Int32 // see directory.Spare
+	full          fullNodes
+	fullShards    fullShards
+	handoffs      handoffs
+	eviction      clientEviction
 }
 
 // pause is CLIENT PAUSE. Commands wait at the session that they have come to, unread.
 type pause struct {
-	until  time.Time
-	writes bool // only what may change something waits
+	until      time.Time
+	writesOnly bool // only what may change something waits
 }
 
 // Pause keeps the commands of this node's clients back for d, or only those that may change something. As in Redis,
 // the longer and the stricter of two pauses holds.
-func (srv *Server) PauseClients(d time.Duration, writes bool) {
+func (srv *Server) PauseClients(d time.Duration, writesOnly bool) {
 	a := &srv.admission
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	p := &pause{time.Now().Add(d), writes}
+	p := &pause{time.Now().Add(d), writesOnly}
 	if old := a.pause.Load(); old != nil {
-		p.writes = writes && old.writes
+		p.writesOnly = writesOnly && old.writesOnly
 		if old.until.After(p.until) {
 			p.until = old.until
 		}
@@ -66,13 +66,13 @@ func (srv *Server) syncShardPause() {
 func (srv *Server) resumePaused() {
 	srv.syncShardPause()
 	for _, s := range srv.Clients() {
-		s.posts.whileOpen(func() {
+		s.poster.postIfOpen(func() {
 			held := s.input.held
-			s.input.release(s)
+			s.input.clearHeld(s)
 			if !held || s.Replies.len() > 0 { // the last reply resumes it
 				return
 			}
-			if s.Conn.Resume(); s.input.parsed != nil {
+			if s.Conn.Resume(); s.input.heldArgs != nil {
 				s.Data(nil) // there may be no input behind it
 			}
 		})
@@ -83,30 +83,30 @@ func (srv *Server) resumePaused() {
 // is parsed again.
 func (s *Session) holdIfPaused(args [][]byte) bool {
 	p := s.Server.admission.pause.Load()
-	if p == nil || !p.holds(s, args) {
+	if p == nil || !p.blocks(s, args) {
 		return false
 	}
 	if !s.input.held {
-		s.input.held, s.Conn.EndOnHangup = true, true
+		s.input.held, s.Conn.CloseOnHangup = true, true
 		s.Server.Stats.Blocked.Add(1)
 	}
 	if len(s.input.extents) > 0 { // large words cannot be parsed again
-		s.input.parsed = slices.Clone(args)
+		s.input.heldArgs = slices.Clone(args)
 	}
 	s.Conn.Pause()
 	return true
 }
 
 // release notes that the session does not wait for the end of a pause any more.
-func (in *input) release(s *Session) {
+func (in *input) clearHeld(s *Session) {
 	if in.held {
-		in.held, s.Conn.EndOnHangup = false, false
+		in.held, s.Conn.CloseOnHangup = false, false
 		s.Server.Stats.Blocked.Add(-1)
 	}
 }
 
 // holds tells whether the command waits. What is refused is refused at once, and CLIENT UNPAUSE never waits.
-func (p *pause) holds(s *Session, args [][]byte) bool {
+func (p *pause) blocks(s *Session, args [][]byte) bool {
 	info, err := s.resolve(args)
 	if err != "" || info.FullName == "client|unpause" || s.Link.Is(RoleDownstream) {
 		return false
@@ -115,5 +115,5 @@ func (p *pause) holds(s *Session, args [][]byte) bool {
 	if info.Spec == &execSpec && s.tx.queue != nil {
 		flags |= s.tx.queue.flags(s.Server.Env)
 	}
-	return !p.writes || flags&(command.Write|command.MayReplicate) != 0
+	return !p.writesOnly || flags&(command.Write|command.MayReplicate) != 0
 }

@@ -14,15 +14,15 @@ import (
 
 // line is a client's connection as its pipe sees it: what was sent, and what is away.
 type line struct {
-	pipe
+	reorderBuffer
 	out, want []byte
 	away      []uint64 // tickets
 	answers   map[uint64][]byte
 	n         int
 }
 
-func newLine(memory *pipeMemory) *line {
-	return &line{pipe: pipe{memory: memory}, answers: map[uint64][]byte{}}
+func newLine(memory *reorderPools) *line {
+	return &line{reorderBuffer: reorderBuffer{pools: memory}, answers: map[uint64][]byte{}}
 }
 
 // answer makes the reply to the next command, which takes its place in what is wanted.
@@ -36,7 +36,7 @@ func (l *line) answer(padding int) []byte {
 // leave is a command that goes away.
 func (l *line) leave(padding int) {
 	ticket := l.push(&command.Info{})
-	l.follow()
+	l.markImmediate()
 	l.away = append(l.away, ticket)
 	l.answers[ticket] = l.answer(padding)
 }
@@ -44,31 +44,31 @@ func (l *line) leave(padding int) {
 // run is a command that is carried out at once.
 func (l *line) run(padding int) {
 	reply := l.answer(padding)
-	if l.pipe.len() == 0 {
+	if l.reorderBuffer.len() == 0 {
 		l.out = append(l.out, reply...)
 	} else {
-		l.behind.Raw(reply)
+		l.immediate.Raw(reply)
 	}
-	l.follow()
+	l.markImmediate()
 }
 
 // arrive is the reply to the i-th command that is away.
 func (l *line) arrive(i int) bool {
 	ticket := l.away[i]
 	l.away = append(l.away[:i], l.away[i+1:]...)
-	return l.put(ticket, l.answers[ticket])
+	return l.complete(ticket, l.answers[ticket])
 }
 
 func (l *line) emit() {
 	l.out = append(l.out, l.ready...)
-	l.pipe.emitted()
+	l.reorderBuffer.emitted()
 }
 
 // Clients see replies in the order of their commands, whatever the order in which they
 // come, and nothing of each other's, though their pipes are made of the same memory.
 func TestPipeKeepsTheOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		memory := &pipeMemory{}
+		memory := &reorderPools{}
 		lines := []*line{newLine(memory), newLine(memory), newLine(memory)}
 		padding := rapid.SampledFrom([]int{0, 0, 3, 600})
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
@@ -77,7 +77,7 @@ func TestPipeKeepsTheOrder(t *testing.T) {
 			case step <= 1:
 				l.leave(padding.Draw(t, "padding"))
 			case step <= 3:
-				if l.pipe.len() == 0 {
+				if l.reorderBuffer.len() == 0 {
 					l.emit() // as the connection waits for it
 				}
 				l.run(padding.Draw(t, "padding"))
@@ -103,7 +103,7 @@ func TestPipeKeepsTheOrder(t *testing.T) {
 			l.idle(t)
 		}
 		for _, list := range memory.lists {
-			if slices.ContainsFunc(list[:cap(list)], func(a awaited) bool { return !reflect.ValueOf(a).IsZero() }) {
+			if slices.ContainsFunc(list[:cap(list)], func(a pendingReply) bool { return !reflect.ValueOf(a).IsZero() }) {
 				t.Errorf("what is kept of a pipe has something of it: %v", list[:cap(list)])
 			}
 		}
@@ -112,17 +112,17 @@ func TestPipeKeepsTheOrder(t *testing.T) {
 
 // idle checks that a pipe through which nothing goes keeps nothing.
 func (l *line) idle(t interface{ Errorf(string, ...any) }) {
-	if l.pipe.len() != 0 || l.early != 0 || l.taken != 0 || len(l.behind.Buf) != 0 {
-		t.Errorf("an idle pipe has %d places, %d early and %d taken bytes, %d behind", l.pipe.len(), l.early, l.taken, len(l.behind.Buf))
+	if l.reorderBuffer.len() != 0 || l.earlyBytes != 0 || l.immediateMoved != 0 || len(l.immediate.Buf) != 0 {
+		t.Errorf("an idle pipe has %d places, %d early and %d taken bytes, %d behind", l.reorderBuffer.len(), l.earlyBytes, l.immediateMoved, len(l.immediate.Buf))
 	}
-	if l.awaited != nil || l.behind.Buf != nil || l.stash != nil || l.ready != nil {
+	if l.pending != nil || l.immediate.Buf != nil || l.stash != nil || l.ready != nil {
 		t.Errorf("an idle pipe keeps memory")
 	}
 }
 
 // Early replies are counted until their turn.
 func TestPipeCountsEarlyReplies(t *testing.T) {
-	l := newLine(&pipeMemory{})
+	l := newLine(&reorderPools{})
 	for range 100 {
 		l.leave(10)
 	}
@@ -130,8 +130,8 @@ func TestPipeCountsEarlyReplies(t *testing.T) {
 	for i := 99; i > 49; i-- {
 		l.arrive(i)
 	}
-	if low, high := 50*(size-1), 50*size; l.early < low || l.early > high {
-		t.Errorf("%d bytes are early, want about %d", l.early, high)
+	if low, high := 50*(size-1), 50*size; l.earlyBytes < low || l.earlyBytes > high {
+		t.Errorf("%d bytes are early, want about %d", l.earlyBytes, high)
 	}
 	if len(l.ready) != 0 {
 		t.Errorf("%q is ready", l.ready)
@@ -139,14 +139,14 @@ func TestPipeCountsEarlyReplies(t *testing.T) {
 	for range 50 {
 		l.arrive(0)
 	}
-	if l.early != 0 || !bytes.Equal(l.ready, l.want) {
-		t.Errorf("%d bytes are early, ready %q", l.early, l.ready)
+	if l.earlyBytes != 0 || !bytes.Equal(l.ready, l.want) {
+		t.Errorf("%d bytes are early, ready %q", l.earlyBytes, l.ready)
 	}
 }
 
 func TestPipeHasNoPlaceForStrangers(t *testing.T) {
-	l := newLine(&pipeMemory{})
-	if l.put(0, []byte("+x\r\n")) || l.find(0) != nil {
+	l := newLine(&reorderPools{})
+	if l.complete(0, []byte("+x\r\n")) || l.find(0) != nil {
 		t.Error("an empty pipe has a place")
 	}
 	l.leave(0)
@@ -154,7 +154,7 @@ func TestPipeHasNoPlaceForStrangers(t *testing.T) {
 	first := l.away[0]
 	l.arrive(0)
 	for _, ticket := range []uint64{first, first + 2, first - 1, 1 << 63} {
-		if l.put(ticket, []byte("+x\r\n")) || l.find(ticket) != nil {
+		if l.complete(ticket, []byte("+x\r\n")) || l.find(ticket) != nil {
 			t.Errorf("there is a place for %d", ticket)
 		}
 	}
@@ -168,21 +168,21 @@ func TestPipeHasNoPlaceForStrangers(t *testing.T) {
 // Commands go through pipes without an allocation, one at a time or many, whatever the
 // order of their replies.
 func TestPipesAllocateNothing(t *testing.T) {
-	memory := &pipeMemory{}
-	pipes := []pipe{{memory: memory}, {memory: memory}}
+	memory := &reorderPools{}
+	pipes := []reorderBuffer{{pools: memory}, {pools: memory}}
 	info, reply := &command.Info{}, []byte("$5\r\nvalue\r\n")
 	for _, many := range []uint64{1, 16, 64} {
 		if n := testing.AllocsPerRun(100, func() {
 			for i := range pipes {
 				p := &pipes[i]
-				first := p.next()
+				first := p.nextTicket()
 				for range many {
 					p.push(info)
-					p.behind.Raw(reply)
-					p.follow()
+					p.immediate.Raw(reply)
+					p.markImmediate()
 				}
 				for i := range many {
-					if !p.put(first+many-1-i, reply) {
+					if !p.complete(first+many-1-i, reply) {
 						t.Fatal("no place")
 					}
 				}
@@ -199,19 +199,19 @@ func TestPipesAllocateNothing(t *testing.T) {
 
 // A loop keeps no more for its pipes than it says.
 func TestPipeMemoryIsBounded(t *testing.T) {
-	memory := &pipeMemory{}
-	for range 3 * maxSparePipes {
-		memory.giveBuffer(make([]byte, 10, keptBuffer))
-		memory.giveBuffer(make([]byte, 0, keptBuffer+1))
-		memory.giveList(make([]awaited, 0, keptAwaited))
-		memory.giveList(make([]awaited, 0, keptAwaited+1))
-		memory.giveKeySet(keySet{bits: new([keySetWords]uint64)})
+	memory := &reorderPools{}
+	for range 3 * maxFreeListItems {
+		memory.putBuffer(make([]byte, 10, maxReusedBufferBytes))
+		memory.putBuffer(make([]byte, 0, maxReusedBufferBytes+1))
+		memory.putList(make([]pendingReply, 0, maxReusedPending))
+		memory.putList(make([]pendingReply, 0, maxReusedPending+1))
+		memory.putKeySet(keySet{bits: new([keySetWords]uint64)})
 	}
-	if len(memory.buffers) != maxSparePipes || len(memory.lists) != maxSparePipes || len(memory.keys) != maxSparePipes {
+	if len(memory.buffers) != maxFreeListItems || len(memory.lists) != maxFreeListItems || len(memory.keys) != maxFreeListItems {
 		t.Errorf("%d buffers, %d lists, %d sets", len(memory.buffers), len(memory.lists), len(memory.keys))
 	}
 	for _, b := range memory.buffers {
-		if len(b) != 0 || cap(b) > keptBuffer {
+		if len(b) != 0 || cap(b) > maxReusedBufferBytes {
 			t.Errorf("a buffer of %d, %d used, is kept", cap(b), len(b))
 		}
 	}

@@ -19,31 +19,31 @@ type Port struct {
 	server *Server
 	Number int
 	// Cluster tells that clients here are to take the node for one of a Redis Cluster.
-	Cluster bool
-	TLS     bool
+	ClusterMode bool
+	TLS         bool
 }
 
 // Ports are a node's ports. With cluster-enabled both are a Redis Cluster's, and may be the same.
 type Ports struct {
-	Plain, Slots Port
-	Secure       Port         // tls-port: as Plain, and TLS tells whether there is one
-	Console      atomic.Int32 // of the page for people, 0: there is none
+	Plain, ClusterMode Port
+	Secure             Port         // tls-port: as Plain, and TLS tells whether there is one
+	Console            atomic.Int32 // of the page for people, 0: there is none
 	// Target is the address that suggested commands use. See Server.Target.
 	Target suggest.Target
 }
 
 // ConsoleScheme returns what the address of the node's page begins with. The page speaks TLS if a port for clients does.
 func (p *Ports) ConsoleScheme() string {
-	if p.Secure.TLS || p.Slots.TLS {
+	if p.Secure.TLS || p.ClusterMode.TLS {
 		return "https://"
 	}
 	return "http://"
 }
 
 // SetPorts sets the ports, before there are clients.
-func (srv *Server) SetPorts(plain, slots int, clusterEnabled bool) {
-	srv.Ports.Plain, srv.Ports.Slots = Port{server: srv, Number: plain, Cluster: clusterEnabled}, Port{server: srv, Number: slots, Cluster: true}
-	srv.Ports.Secure = Port{server: srv, Number: plain, Cluster: clusterEnabled}
+func (srv *Server) SetPorts(plain, clusterMode int, clusterEnabled bool) {
+	srv.Ports.Plain, srv.Ports.ClusterMode = Port{server: srv, Number: plain, ClusterMode: clusterEnabled}, Port{server: srv, Number: clusterMode, ClusterMode: true}
+	srv.Ports.Secure = Port{server: srv, Number: plain, ClusterMode: clusterEnabled}
 }
 
 // Open is the netloop.Opener of the port's clients.
@@ -62,7 +62,7 @@ func (p *Port) open(c *netloop.Conn, w any, trusted bool, user *acl.User) netloo
 		defer srv.loading.mu.RUnlock()
 	}
 	srv.Stats.Connections.Add(1)
-	if srv.admission.dismissed.Load() {
+	if srv.admission.draining.Load() {
 		return nil
 	}
 	limits := srv.Limits.Load()
@@ -74,7 +74,7 @@ func (p *Port) open(c *netloop.Conn, w any, trusted bool, user *acl.User) netloo
 	s := newSession(p, c, w.(*worker))
 	if user != nil {
 		s.User, s.Authed = user, true
-		s.Publish(0)
+		s.UpdateInfo(0)
 	}
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
@@ -89,7 +89,7 @@ func (p *Port) open(c *netloop.Conn, w any, trusted bool, user *acl.User) netloo
 
 // Mode is what INFO and HELLO call the node at this port.
 func (p *Port) Mode() string {
-	if p.Cluster {
+	if p.ClusterMode {
 		return "cluster"
 	}
 	return "standalone"
@@ -100,9 +100,9 @@ func (p *Port) Mode() string {
 func (p *Port) Setting(name string) (value string, ok bool) {
 	switch name {
 	case "port":
-		return strconv.Itoa(p.Number), p == &p.server.Ports.Slots
+		return strconv.Itoa(p.Number), p == &p.server.Ports.ClusterMode
 	case "cluster-enabled":
-		if p.Cluster {
+		if p.ClusterMode {
 			return "yes", true
 		}
 		return "no", true
@@ -111,4 +111,4 @@ func (p *Port) Setting(name string) (value string, ok bool) {
 }
 
 // OfNode tells whether a command at this port concerns this node alone.
-func (p *Port) OfNode(cmd *command.Info) bool { return p.Cluster && cmd.NodeScoped }
+func (p *Port) NodeScoped(cmd *command.Info) bool { return p.ClusterMode && cmd.NodeScoped }

@@ -41,7 +41,7 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 			tr.await(c.name, func() bool { return tr.nodes[1].Server.PeerNet.Served() > before })
 		}
 		go func() { defer close(stopped); tr.stop(1) }()
-		tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Joined(2) })
+		tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Connected(2) })
 	})
 	<-stopped
 	tr.change(func(d *directory.Topology) {

@@ -12,41 +12,41 @@ import (
 // Data implements netloop.Session: it runs the commands in the input until there is no whole one
 // left, the connection is paused, or there is too much unsent output.
 func (s *Session) Data(in []byte) (consumed int) {
-	if s.Server.loading.why.Load() != nil {
+	if s.Server.loading.reason.Load() != nil {
 		s.Server.loading.mu.RLock()
 		defer s.Server.loading.mu.RUnlock()
 	}
 	s.Refresh()
-	s.w.timed = false
-	s.input.release(s)
-	s.input.seen = s.w.clock()
-	if s.posts.stale.some.Load() {
+	s.w.clockRead = false
+	s.input.clearHeld(s)
+	s.input.lastActive = s.w.clock()
+	if s.poster.invalidations.pending.Load() {
 		s.flushInvalidations() // what was known before the commands came, before their replies
 	}
 	start := len(s.Conn.W.Buf)
 	s.input.size = len(in)
-	if s.public.killed.Load() {
+	if s.shared.killed.Load() {
 		s.Conn.Close()
 		return 0
 	}
-	if s.input.largeArg.Active() && !s.input.received(s.Conn, s.w) {
+	if s.input.largeArg.Active() && !s.input.finishLargeArg(s.Conn, s.w) {
 		return 0
 	}
 	for done := false; !done; {
 		n := 0
-		n, done = s.work(in[consumed:])
+		n, done = s.runCommands(in[consumed:])
 		consumed += n
 	}
 	if s.Replies.len() > 0 {
-		s.Replies.hold() // it bounds what is in flight, and a client that hangs up still gets its replies
+		s.Replies.pauseUntilDrained() // it bounds what is in flight, and a client that hangs up still gets its replies
 	}
-	if s.Server.admission.dismissed.Load() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
+	if s.Server.admission.draining.Load() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
 		s.closeIfDone()
 	}
 	s.w.netIn += uint64(consumed)
 	s.w.netOut += uint64(max(0, len(s.Conn.W.Buf)-start))
 	s.router.unlockShard()
-	s.w.prefetched.end()
+	s.w.lookahead.reset()
 	s.input.size = 0
 	s.endIteration()
 	return consumed
@@ -54,18 +54,18 @@ func (s *Session) Data(in []byte) (consumed int) {
 
 // work runs the commands in the input. done is false after a command that has panicked: it was
 // consumed and answered, and work must be called again for the commands behind it.
-func (s *Session) work(in []byte) (consumed int, done bool) {
-	at := spot{start: noCommand}
+func (s *Session) runCommands(in []byte) (consumed int, done bool) {
+	at := replyPosition{start: noCommand}
 	defer func() {
 		if p := recover(); p != nil {
-			s.panicked(p, at)
+			s.handlePanic(p, at)
 		}
 	}()
-	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < netloop.SoftOutput {
-		s.Replies.catchUp()
-		args, n, err := s.next(in[consumed:])
-		if s.Replies.len() > 0 && (err != nil || len(args) > 0 && !s.inflight.mayOvertake(args)) {
-			s.Replies.hold() // the command is parsed again when all replies before its own are there
+	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < netloop.SoftOutputLimit {
+		s.Replies.flushReady()
+		args, n, err := s.nextCommand(in[consumed:])
+		if s.Replies.len() > 0 && (err != nil || len(args) > 0 && !s.inflight.canPipeline(args)) {
+			s.Replies.pauseUntilDrained() // the command is parsed again when all replies before its own are there
 			return consumed, true
 		}
 		if s.Server.admission.pause.Load() != nil && err == nil && len(args) > 0 && s.holdIfPaused(args) {
@@ -77,17 +77,17 @@ func (s *Session) work(in []byte) (consumed int, done bool) {
 			break
 		}
 		if len(args) == 0 {
-			consumed += s.input.begin(s.Conn, s.w, in[consumed:])
+			consumed += s.input.beginLargeArg(s.Conn, s.w, in[consumed:])
 			break
 		}
 		if resp.IsCrossProtocol(args[0]) && s.Server.Table.Lookup(args[0]) == nil {
 			s.rejectHTTP(in)
 			return consumed, true
 		}
-		at = s.Replies.spot()
-		s.command(args)
+		at = s.Replies.position()
+		s.handleCommand(args)
 		if len(s.input.extents) > 0 {
-			s.input.end()
+			s.input.releaseLargeArgs()
 		}
 		at.start = noCommand
 	}
@@ -108,7 +108,7 @@ func (s *Session) protocolError(err *resp.ProtocolError) {
 }
 
 // command runs one command. CLIENT REPLY decides whether the client gets the reply.
-func (s *Session) command(args [][]byte) {
+func (s *Session) handleCommand(args [][]byte) {
 	out := s.Replies.out()
 	start, errs := len(out.Buf), out.Errs
 	s.Replies.start, s.Replies.muted = start, s.Replies.Mode != ReplyOn
@@ -116,7 +116,7 @@ func (s *Session) command(args [][]byte) {
 	if s.Debugger != nil && s.routeToDebugger(info, args, err) {
 		info = nil
 	} else if err != "" {
-		s.refuse(info, err)
+		s.reject(info, err)
 		info = nil
 	} else if s.Server.Env.Monitored.Load() {
 		s.runMonitored(info, args)
@@ -124,20 +124,20 @@ func (s *Session) command(args [][]byte) {
 		s.run(info, args)
 	}
 	if out.Errs > errs {
-		s.w.erred(info, out.Buf[start:], out.Errs-errs)
+		s.w.countErrors(info, out.Buf[start:], out.Errs-errs)
 	}
 	if !s.Conn.Paused() { // else answer calls it
-		s.Replies.settle()
+		s.Replies.applyReplyMode()
 	}
 	if s.Caching && s.tx.queue == nil && (info == nil || !strings.HasPrefix(info.FullName, "client|")) {
 		s.Caching = false // CLIENT CACHING was for this command
 	}
-	s.Replies.follow()
+	s.Replies.markImmediate()
 }
 
 const (
-	errNotInMulti   reply.Error = "ERR Command not allowed inside a transaction"
-	errDebugRefused reply.Error = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", " +
+	errNotInMulti      reply.Error = "ERR Command not allowed inside a transaction"
+	errDebugNotAllowed reply.Error = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", " +
 		"you can run it from a local connection, otherwise you need to set this option in the configuration file, " +
 		"and then restart the server."
 )
@@ -158,7 +158,7 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	}
 	switch {
 	case info.Flags&command.Debugging != 0 && !s.input.settings.mayDebug(s.Conn):
-		return info, errDebugRefused
+		return info, errDebugNotAllowed
 	case !s.Authed && info.Flags&command.NoAuth == 0 && !s.input.settings.Users.NoAuthRequired():
 		return info, reply.ErrNoAuth
 	case s.tx.queue != nil && info.Flags&command.NoMulti != 0:
@@ -172,27 +172,27 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	switch {
 	case s.Subs > 0 && !s.Conn.W.Resp3() && info.Flags&command.WhileSubscribed == 0:
 		return info, errSubscribed(info.FullName)
-	case s.Server.loading.why.Load() != nil && awaits(info):
+	case s.Server.loading.reason.Load() != nil && rejectedWhileLoading(info):
 		return info, s.Server.Loading()
 	case s.Server.Env.ScriptTracker.Busy() && info.Flags&command.AllowBusy == 0:
 		return info, s.Server.Env.ScriptTracker.BusyWith().BusyError()
-	case s.input.settings.scarce():
+	case s.input.settings.hasRestrictions():
 		return info, s.checkRestrictions(info, args)
 	}
 	return info, ""
 }
 
 // refuse answers with an error. It makes an open transaction fail; a refused EXEC ends the transaction.
-func (s *Session) refuse(info *command.Info, err reply.Error) {
+func (s *Session) reject(info *command.Info, err reply.Error) {
 	if s.tx.queue != nil {
 		s.tx.queue.failed = true
 	}
 	if info != nil {
-		s.w.calls.of(info).rejected++
+		s.w.metrics.counter(info).rejected++
 		if info.Spec == &execSpec {
 			s.tx.queue = nil
 			s.tx.unwatch()
-			err = abortedBy(err)
+			err = errExecAbort(err)
 		}
 		// Redis runs WATCH while it loads, so a client does not expect its EXEC to be unguarded after this refusal.
 		if info.Spec == &watchSpec && s.tx.queue == nil && strings.HasPrefix(string(err), "LOADING") {
@@ -202,6 +202,6 @@ func (s *Session) refuse(info *command.Info, err reply.Error) {
 	s.Replies.out().Error(err)
 }
 
-func abortedBy(err reply.Error) reply.Error {
+func errExecAbort(err reply.Error) reply.Error {
 	return reply.Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(string(err), "ERR "))
 }

@@ -14,20 +14,20 @@ import (
 // fail as a node is down. If a copy is to take over from that node, they wait for it.
 
 // standsOf returns the queues of keys by shard.
-func standsOf(env *saga.Env, d *directory.Topology, keys [][]byte) (stands []stand) {
+func waitQueuesOf(env *saga.Env, d *directory.Topology, keys [][]byte) (queues []waitQueue) {
 	for _, key := range keys {
 		shard := env.ShardOf(key)
-		if !slices.ContainsFunc(stands, func(at stand) bool { return at.shard == shard }) {
-			stands = append(stands, stand{shard, d.Assignments[shard].Epoch, key})
+		if !slices.ContainsFunc(queues, func(at waitQueue) bool { return at.shard == shard }) {
+			queues = append(queues, waitQueue{shard, d.Assignments[shard].Epoch, key})
 		}
 	}
-	return stands
+	return queues
 }
 
 // moved returns the first queue whose shard has moved or whose node is down, nil if there is none.
-func (b *blocking) moved(d *directory.Topology) *stand {
-	for i := range b.stands {
-		at := &b.stands[i]
+func (b *blockedCommand) movedQueue(d *directory.Topology) *waitQueue {
+	for i := range b.queues {
+		at := &b.queues[i]
 		p := &d.Assignments[at.shard]
 		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil || m.State == directory.Down && !d.CanFailOver(m.Number) {
 			return at
@@ -38,73 +38,73 @@ func (b *blocking) moved(d *directory.Topology) *stand {
 
 // rerun runs blocked commands again, apart from those that were claimed meanwhile. Each starts when the one before it
 // has blocked again or ended, so that they keep their order in the queues of their keys.
-func rerun(waits []*blocking) {
-	for len(waits) > 0 && !waits[0].why.Waiter.Claim() {
+func rerunBlocked(waits []*blockedCommand) {
+	for len(waits) > 0 && !waits[0].block.Waiter.Claim() {
 		waits = waits[1:]
 	}
 	if len(waits) == 0 {
 		return
 	}
 	b := waits[0]
-	b.s.posts.always(func() {
-		b.next = func() { rerun(waits[1:]) }
+	b.s.poster.postAlways(func() {
+		b.next = func() { rerunBlocked(waits[1:]) }
 		if b.s.blocked != b { // its connection has ended
 			b.next()
 			return
 		}
-		b.withdraw()
+		b.removeWaiter()
 		b.call.Now = time.Now().UnixMilli()
-		b.s.Server.Sagas.Submit(nil, b.call, b.ran)
+		b.s.Server.Sagas.Submit(nil, b.call, b.rerunDone)
 	})
 }
 
 // Relocated makes the blocked clients follow a directory, which differs from the one
 // before. It is to be called once d is the newest, and costs nothing to speak of
 // unless shards have moved or nodes gone down, and clients are blocked.
-func (srv *Server) Relocated(before, d *directory.Topology) {
-	srv.admission.spare.Store(int32(d.FaultTolerance()))
-	if srv.Stats.Blocked.Load() > 0 && displaced(before, d) {
-		waitAnew(srv.blocked(), func(b *blocking) *stand { return b.moved(d) })
+func (srv *Server) TopologyChanged(before, d *directory.Topology) {
+	srv.admission.minInSync.Store(int32(d.FaultTolerance()))
+	if srv.Stats.Blocked.Load() > 0 && placementChanged(before, d) {
+		requeueBlocked(srv.blockedCommands(), func(b *blockedCommand) *waitQueue { return b.movedQueue(d) })
 	}
 }
 
 // waitAnew runs the commands again of the blocked clients for which lost returns a queue, in
 // the order in which they stood there.
-func waitAnew(clients []*blocking, lost func(*blocking) *stand) {
+func requeueBlocked(clients []*blockedCommand, lost func(*blockedCommand) *waitQueue) {
 	type queue struct {
 		db  int
 		key string
 	}
-	queues := map[queue][]*blocking{}
+	queues := map[queue][]*blockedCommand{}
 	for _, b := range clients {
 		if at := lost(b); at != nil {
-			q := queue{b.why.DB, string(at.key)}
+			q := queue{b.block.DB, string(at.key)}
 			queues[q] = append(queues[q], b)
 		}
 	}
 	for _, waits := range queues {
-		rerun(waits)
+		rerunBlocked(waits)
 	}
 }
 
 // blocked returns the blocked commands, in the order in which they have blocked.
-func (srv *Server) blocked() (waits []*blocking) {
+func (srv *Server) blockedCommands() (waits []*blockedCommand) {
 	srv.mu.Lock()
 	for _, s := range srv.clients {
-		s.public.mu.Lock()
-		if s.public.blocked != nil {
-			waits = append(waits, s.public.blocked)
+		s.shared.mu.Lock()
+		if s.shared.blocked != nil {
+			waits = append(waits, s.shared.blocked)
 		}
-		s.public.mu.Unlock()
+		s.shared.mu.Unlock()
 	}
 	srv.mu.Unlock()
-	slices.SortFunc(waits, func(a, b *blocking) int { return cmp.Compare(a.why.Waiter.Saga, b.why.Waiter.Saga) })
+	slices.SortFunc(waits, func(a, b *blockedCommand) int { return cmp.Compare(a.block.Waiter.Saga, b.block.Waiter.Saga) })
 	return waits
 }
 
 // displaced tells whether a shard has another place in d than before, or a member has
 // gone down, or is down and has lost a copy.
-func displaced(before, d *directory.Topology) bool {
+func placementChanged(before, d *directory.Topology) bool {
 	if len(before.Assignments) != len(d.Assignments) {
 		return true
 	}
@@ -114,7 +114,7 @@ func displaced(before, d *directory.Topology) bool {
 		}
 	}
 	return slices.ContainsFunc(d.Members, func(m directory.Member) bool {
-		was := before.Member(m.Number)
-		return m.State == directory.Down && (was == nil || was.State != directory.Down || was.InSync != m.InSync)
+		prev := before.Member(m.Number)
+		return m.State == directory.Down && (prev == nil || prev.State != directory.Down || prev.InSync != m.InSync)
 	})
 }

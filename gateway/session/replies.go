@@ -12,13 +12,13 @@ type Replies struct {
 	// Mode tells which replies the client wants.
 	Mode ReplyMode
 
-	pipe
+	reorderBuffer
 	conn *netloop.Conn
 	w    *worker
 
 	start     int   // of the reply in conn.W that CLIENT REPLY may suppress
 	muted     bool  // CLIENT REPLY suppresses the reply of the command that runs
-	holding   bool  // the connection is paused until no reply is awaited
+	paused    bool  // the connection is paused until no reply is awaited
 	emitting  bool  // inflight.Emit will be called
 	softSince int64 // since when the output is over its soft limit, Unix milliseconds
 }
@@ -39,13 +39,13 @@ func (r *Replies) out() *reply.Writer {
 	if r.len() == 0 {
 		return &r.conn.W
 	}
-	r.behind.Proto = r.conn.W.Proto
-	return &r.behind
+	r.immediate.Proto = r.conn.W.Proto
+	return &r.immediate
 }
 
 // catchUp writes what is ready to the output before the reply of another command: a call that ends at once, as it is
 // refused, is answered while the session goes on with its input.
-func (r *Replies) catchUp() {
+func (r *Replies) flushReady() {
 	if len(r.ready) > 0 && r.len() == 0 {
 		r.write(r.ready)
 		r.emitted()
@@ -53,25 +53,25 @@ func (r *Replies) catchUp() {
 }
 
 // hold pauses the connection until no reply is awaited.
-func (r *Replies) hold() {
-	r.holding = true
+func (r *Replies) pauseUntilDrained() {
+	r.paused = true
 	r.conn.Pause()
 }
 
 // write appends replies that come from elsewhere to the output.
 func (r *Replies) write(replies []byte) {
-	r.Keep()
+	r.ProtectOutput()
 	r.conn.W.Buf = bulk.Append(r.conn.W.Buf, replies)
-	r.conn.W.After = max(r.conn.W.After, r.behind.After)
+	r.conn.W.After = max(r.conn.W.After, r.immediate.After)
 	r.w.netOut += uint64(len(replies))
 }
 
 // Keep protects what was written so far from CLIENT REPLY, which does not suppress push messages.
-func (r *Replies) Keep() { r.start = len(r.conn.W.Buf) }
+func (r *Replies) ProtectOutput() { r.start = len(r.conn.W.Buf) }
 
 // settle drops the reply of the last command if the client does not want it. CLIENT REPLY ON always
 // gets one.
-func (r *Replies) settle() {
+func (r *Replies) applyReplyMode() {
 	if (!r.muted || r.Mode == ReplyOn) && r.Mode != ReplyOff {
 		return
 	}

@@ -4,12 +4,12 @@ import "github.com/troupedb/troupe/shard/command"
 
 // Commands are the commands of transactions.
 var Commands = []Command{
-	{Spec: &busySpec, Here: busyHere},
-	{Spec: &deniedSpec, Run: answerDenied},
+	{Spec: &busySpec, ForPeer: busyForPeer},
+	{Spec: &deniedSpec, Run: replyDenied},
 	{Spec: &discardSpec, Run: discard},
 	{Spec: &execSpec, Run: exec},
 	{Spec: &multiSpec, Run: multi},
-	{Spec: &scriptBodySpec, Here: scriptBodyHere},
+	{Spec: &scriptBodySpec, ForPeer: scriptBodyForPeer},
 	{Spec: &unwatchSpec, Run: unwatchAll},
 	{Spec: &watchSpec, Run: watch},
 }

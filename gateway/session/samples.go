@@ -21,15 +21,15 @@ type Samples struct {
 	ring [sampleCount]sample
 	next int // the oldest of ring, which the next one replaces
 
-	History figures.History
-	Work    figures.Rates // commands of each shard
-	Names   Surveyor
+	History    figures.History
+	ShardRates figures.Rates // commands of each shard
+	Survey     Surveyor
 
-	Disk     atomic.Int64 // which part of the disk of the log is used, in thousandths
-	CertEnds atomic.Int64 // when the node's certificate expires, in Unix milliseconds
+	DiskUsage  atomic.Int64 // which part of the disk of the log is used, in thousandths
+	CertExpiry atomic.Int64 // when the node's certificate expires, in Unix milliseconds
 
-	Said   *figures.Lines // of the node's log, nil: nobody remembers them
-	before counted
+	RecentLog *figures.LogBuffer // of the node's log, nil: nobody remembers them
+	previous  counterSnapshot
 }
 
 // sample is how far the counters were at a time in Unix milliseconds.
@@ -49,34 +49,34 @@ func (srv *Server) Sample(now int64) {
 	}
 	srv.Samples.Peak(srv.UsedMemory())
 	srv.Samples.add(sample{now, srv.Stats.Commands.Load(), srv.Stats.NetIn.Load(), srv.Stats.NetOut.Load()})
-	if now/1000 != srv.Samples.before.at/1000 {
+	if now/1000 != srv.Samples.previous.at/1000 {
 		srv.recordHistory(now)
 	}
 }
 
 // counted is how far the counters were whose growth History has, at a time in Unix milliseconds.
-type counted struct {
+type counterSnapshot struct {
 	at     int64
-	counts [figures.Measures]float64 // of what is measured by its growth
-	took   [figures.Rows]uint64
+	counts [figures.NumMetrics]float64 // of what is measured by its growth
+	took   [figures.NumBuckets]uint64
 }
 
 // remember adds to the history what has happened since it was called before.
 func (srv *Server) recordHistory(now int64) {
-	srv.Calls.Hot.second(now / 1000)
+	srv.Metrics.HotKeys.closeSecond(now / 1000)
 	st := &srv.Stats
 	system, user := figures.CPUTimes()
-	next, before := counted{at: now}, &srv.Samples.before
-	next.counts = [figures.Measures]float64{
-		figures.Commands: float64(st.Commands.Load()), figures.Reads: float64(srv.Calls.reads(srv.Table)), figures.Errors: float64(st.Errors.Load()),
-		figures.In: float64(st.NetIn.Load()), figures.Out: float64(st.NetOut.Load()), figures.CPU: (system + user).Seconds(),
+	next, before := counterSnapshot{at: now}, &srv.Samples.previous
+	next.counts = [figures.NumMetrics]float64{
+		figures.Commands: float64(st.Commands.Load()), figures.Reads: float64(srv.Metrics.readCount(srv.Table)), figures.Errors: float64(st.Errors.Load()),
+		figures.BytesIn: float64(st.NetIn.Load()), figures.BytesOut: float64(st.NetOut.Load()), figures.CPU: (system + user).Seconds(),
 	}
 	ran := make([]uint64, len(srv.Env.Shards))
 	for i, h := range srv.Env.Shards {
 		ran[i] = h.Engine.CommandCount.Load()
 	}
-	srv.Samples.Work.Look(ran, float64(max(now-before.at, 1))/1000)
-	m := figures.Moment{}
+	srv.Samples.ShardRates.Update(ran, float64(max(now-before.at, 1))/1000)
+	m := figures.Sample{}
 	for i, n := range next.counts { // a counter that was reset has grown from zero
 		if n < before.counts[i] {
 			before.counts[i] = 0
@@ -84,9 +84,9 @@ func (srv *Server) recordHistory(now int64) {
 		m.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
 	}
 	m.Values[figures.Memory], m.Values[figures.Clients] = float32(srv.Env.Memory.Used()), float32(srv.ClientCount())
-	next.took = srv.Calls.Took()
-	for i := range m.Took {
-		m.Took[i] = uint32(next.took[i] - min(before.took[i], next.took[i]))
+	next.took = srv.Metrics.LatencyCounts()
+	for i := range m.Latency {
+		m.Latency[i] = uint32(next.took[i] - min(before.took[i], next.took[i]))
 	}
 	if before.at != 0 {
 		srv.Samples.History.Add(now/1000, &m)
@@ -117,16 +117,16 @@ func (s *Samples) Rates() Rates {
 func (s *Samples) Buffers() (unread, unsent int64) { return s.unread.Load(), s.unsent.Load() }
 
 // Peak raises the peak to used, if it is above, and returns it.
-func (s *Samples) Peak(used int64) (peak int64) { return raise(&s.peak, used) }
+func (s *Samples) Peak(used int64) (peak int64) { return storeMax(&s.peak, used) }
 
 // raise sets most to n, if that is more, and returns it.
-func raise(most *atomic.Int64, n int64) int64 {
+func storeMax(peak *atomic.Int64, n int64) int64 {
 	for {
-		before := most.Load()
+		before := peak.Load()
 		if n <= before {
 			return before
 		}
-		if most.CompareAndSwap(before, n) {
+		if peak.CompareAndSwap(before, n) {
 			return n
 		}
 	}

@@ -24,7 +24,7 @@ var scriptBodySpec = command.Spec{
 	Flags: command.Internal, Route: command.RouteLocal,
 }
 
-func scriptBodyHere(srv *Server, args [][]byte, w *reply.Writer) {
+func scriptBodyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 2 {
 		if body, _, ok := srv.Env.Scripts.Script(args[1]); ok {
 			w.BulkString(body)
@@ -38,12 +38,12 @@ func scriptBodyHere(srv *Server, args [][]byte, w *reply.Writer) {
 // true if the command waits for them, and will be run again. queue is EXEC's.
 func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Queued) bool {
 	s := r.s
-	if r.fetched || queue == nil && cmd.Flags&command.BySHA == 0 || s.Replies.len() > 0 { // behind others it was known a moment ago
+	if r.scriptsFetched || queue == nil && cmd.Flags&command.BySHA == 0 || s.Replies.len() > 0 { // behind others it was known a moment ago
 		return false
 	}
 	var missing map[string]bool
-	look := func(cmd *command.Info, args [][]byte) {
-		if cmd.Flags&command.BySHA == 0 || s.Server.KnowsScript(args[1]) || len(args[1]) != script.SHALength {
+	check := func(cmd *command.Info, args [][]byte) {
+		if cmd.Flags&command.BySHA == 0 || s.Server.HasScript(args[1]) || len(args[1]) != script.SHALength {
 			return
 		}
 		if missing == nil {
@@ -51,25 +51,25 @@ func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Que
 		}
 		missing[string(args[1])] = true
 	}
-	look(cmd, args)
+	check(cmd, args)
 	for i := range queue {
-		look(queue[i].Cmd, queue[i].Args)
+		check(queue[i].Cmd, queue[i].Args)
 	}
-	if len(missing) == 0 || len(s.Server.Others()) == 0 {
+	if len(missing) == 0 || len(s.Server.Peers()) == 0 {
 		return false
 	}
 	s.Conn.Pause()
-	own := words.Clone(args)
-	s.Server.fetchScripts(missing, func() { s.posts.whileOpen(func() { r.redo(cmd, own) }) })
+	owned := words.Clone(args)
+	s.Server.fetchScripts(missing, func() { s.poster.postIfOpen(func() { r.redispatch(cmd, owned) }) })
 	return true
 }
 
 // KnowsScript tells whether this node has a script, in its cache or in the catalog.
-func (srv *Server) KnowsScript(sha []byte) bool {
+func (srv *Server) HasScript(sha []byte) bool {
 	if _, _, ok := srv.Env.Scripts.Script(sha); ok {
 		return true
 	}
-	lib, ok := srv.Cluster.(Library)
+	lib, ok := srv.Cluster.(ScriptStore)
 	if !ok || len(sha) != script.SHALength {
 		return false
 	}
@@ -80,8 +80,8 @@ func (srv *Server) KnowsScript(sha []byte) bool {
 
 // KnowsCall tells whether this node has the script of a call that another node has sent, if it is a
 // call of one. A missing script is fetched for the next call.
-func (srv *Server) KnowsCall(cmd *command.Info, args [][]byte) bool {
-	if cmd.Flags&command.BySHA == 0 || srv.KnowsScript(args[1]) {
+func (srv *Server) HasScriptFor(cmd *command.Info, args [][]byte) bool {
+	if cmd.Flags&command.BySHA == 0 || srv.HasScript(args[1]) {
 		return true
 	}
 	if len(args[1]) == script.SHALength {
@@ -95,10 +95,10 @@ func (srv *Server) KnowsCall(cmd *command.Info, args [][]byte) bool {
 func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 	var left atomic.Int64
 	left.Store(int64(len(shas)))
-	generation, ask := srv.Env.Scripts.Generation(), srv.Env.Find(scriptBodyName)
+	generation, cmd := srv.Env.Scripts.Generation(), srv.Env.Find(scriptBodyName)
 	found := func(v reply.Value) bool { return v.Kind == '$' && !v.Null() }
 	for sha := range shas {
-		srv.Ask(srv.Others(), ask, [][]byte{nil, []byte(sha)}, found, func(a Answers) {
+		srv.Query(srv.Peers(), cmd, [][]byte{nil, []byte(sha)}, found, func(a PeerReplies) {
 			for i := range a {
 				if a[i].Reply == nil {
 					continue
@@ -116,20 +116,20 @@ func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 }
 
 // redo runs a command that has waited for its scripts.
-func (r *router) redo(cmd *command.Info, args [][]byte) {
+func (r *router) redispatch(cmd *command.Info, args [][]byte) {
 	s, w := r.s, &r.s.Conn.W
 	s.Conn.Resume()
 	start, errs := len(w.Buf), w.Errs
-	s.Replies.start, r.fetched = start, true
+	s.Replies.start, r.scriptsFetched = start, true
 	r.dispatch(cmd, args)
-	r.fetched = false
+	r.scriptsFetched = false
 	if w.Errs > errs {
-		s.w.erred(cmd, w.Buf[start:], w.Errs-errs)
+		s.w.countErrors(cmd, w.Buf[start:], w.Errs-errs)
 	}
 	s.w.netOut += uint64(max(0, len(w.Buf)-start))
 	r.unlockShard()
 	if !s.Conn.Paused() {
-		s.Replies.settle()
+		s.Replies.applyReplyMode()
 	}
 	s.endIteration()
 }

@@ -37,8 +37,8 @@ type LocalCall struct {
 	// DB is where the selected database is kept.
 	DB *int
 
-	late bool                    // the reply comes later
-	done func(out *reply.Writer) // gets it then, nil: the client gets it
+	async bool                    // the reply comes later
+	done  func(out *reply.Writer) // gets it then, nil: the client gets it
 }
 
 // Command is a row with its local handler.
@@ -47,16 +47,16 @@ type Command struct {
 	Run  LocalHandler
 	// Here, if not nil, is a node's part of a command that concerns all nodes. It runs when another
 	// node asks for it with the same words.
-	Here HereHandler
+	ForPeer PeerHandler
 	// InTurn tells that in a transaction this node's part is done in its turn, too, as the commands behind it may need it.
-	InTurn bool
+	AlsoInTx bool
 	// Prepare, if not nil, returns the part of the command that is too slow for an event loop, or nil if there is none.
 	// A transaction does that work on its own goroutine before Run, which finds the result in saga.Tx.Prepared.
 	Prepare func(srv *Server, args [][]byte) (work func() any)
 	// Waits tells that its reply comes later also on a node that is alone, so it never runs inside a transaction.
-	Waits bool
+	Async bool
 	// Wide tells whether a command with these words concerns all nodes; nil: with any words.
-	Wide func(args [][]byte) bool
+	ClusterWide func(args [][]byte) bool
 }
 
 // Sagas runs calls by messages.
@@ -72,7 +72,7 @@ type Sagas interface {
 	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64)
 	// Await makes the waiter of a blocked call known to shards of other nodes, and
 	// RemoveWaiter takes it out of the queues of its keys.
-	Await(w *engine.Waiter)
+	RegisterWaiter(w *engine.Waiter)
 	RemoveWaiter(w *engine.Waiter, db int, keys [][]byte)
 	// Unwatch ends watches.
 	Unwatch(watches []saga.Watch)
@@ -120,7 +120,7 @@ type Config interface {
 	Set(pairs [][]byte) reply.Error
 	// Split checks pairs as Set does, and separates those of the whole cluster, with their values as
 	// CONFIG GET shows them, from those of this node.
-	Split(pairs [][]byte) (wide []string, own [][]byte, err reply.Error)
+	Split(pairs [][]byte) (wide []string, owned [][]byte, err reply.Error)
 	// Adopt applies the cluster's settings, pairs of name and value. The error names those that this node
 	// cannot apply; the others are applied.
 	Adopt(pairs []string) error
@@ -160,28 +160,28 @@ type Server struct {
 	// no password.
 	NonLoopback bool
 	Stats       Stats
-	Calls       Calls
+	Metrics     CommandMetrics
 	Samples     Samples
 	Memory      MemoryStats
 	Started     time.Time
 	Ports       Ports
 
-	Guard       Guard
+	ACL         AccessControl
 	Hub         Hub
 	Config      Config
 	Cluster     Cluster // nil: the node is not in a cluster
 	Shutdown    Shutdown
-	Saves       Saves
+	Saver       Saver
 	Downstreams Downstreams
 	Importer    Importer
 	Feed        *feed.Feed // takes what replicas are to hear besides changes of keys
-	Copies      Copies     // nil: clients have none
+	Tracker     Tracker    // nil: clients have none
 
 	// RunID is the node's own, 40 hexadecimal digits, new at each start.
 	RunID string
 
 	// Streams lead to the other nodes.
-	PeerNet *peer.Net
+	PeerNet *peer.Network
 
 	loading   loading
 	admission admission
@@ -196,7 +196,7 @@ type Server struct {
 }
 
 // Saves saves the keys of the whole cluster in a file of this node.
-type Saves interface {
+type Saver interface {
 	// Begin begins to save, unless that is under way, and returns at once. done is called when it has ended, on any
 	// goroutine.
 	Begin(done func(error)) bool
@@ -207,9 +207,9 @@ type Saves interface {
 }
 
 // Reading is how far a node is that reads its file.
-type Reading struct {
-	Began    time.Time // zero: it does not
-	Read, Of int64     // bytes
+type LoadProgress struct {
+	Began       time.Time // zero: it does not
+	Read, Total int64     // bytes
 }
 
 // LogStatus tells of the log on the node's disk.
@@ -230,7 +230,7 @@ type SaveStatus struct {
 	Done    int64         // keys that the one under way has written
 	// Unloaded is a snapshot file on this node with data that the cluster has not loaded, or nil.
 	Unloaded *figures.SnapshotFile
-	Reading  Reading
+	Loading  LoadProgress
 	Log      LogStatus
 	Loaded   int // keys that were read when the node founded its cluster
 	Expired  int // keys that were not, as their time had come
@@ -247,19 +247,19 @@ type Shutdown interface {
 
 // ShutdownOptions are the options of SHUTDOWN that have an effect.
 type ShutdownOptions struct {
-	Now     bool // do not move shards
-	Force   bool // end even if some shards cannot be moved
-	Save    bool // a node that is alone saves the keys, whatever the settings say
-	NoSave  bool // it does not, whatever they say
-	Unsaved bool // end even if the keys cannot be saved
+	Now             bool // do not move shards
+	Force           bool // end even if some shards cannot be moved
+	Save            bool // a node that is alone saves the keys, whatever the settings say
+	NoSave          bool // it does not, whatever they say
+	IgnoreSaveError bool // end even if the keys cannot be saved
 }
 
 // Hub is the part of pub/sub that sessions need.
 type Hub interface {
 	// Leave ends all subscriptions of a session that has closed.
-	Leave(s *Session)
+	RemoveSession(s *Session)
 	// Show shows a command to the clients that monitor. by has sent it; nil: a script calls it.
-	Show(by *Session, db int, words [][]byte)
+	FeedMonitors(by *Session, db int, words [][]byte)
 	// Counts returns how many channels, patterns and shard channels have
 	// subscribers. It may be called from any goroutine.
 	Counts() (clients, channels, patterns, shardChannels int)
@@ -289,7 +289,7 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 		Started:  time.Now(),
 		RunID:    newRunID(),
 	}
-	srv.Calls.prepare(env.Table)
+	srv.Metrics.init(env.Table)
 	srv.SetPorts(0, 0, false)
 	srv.lease.Store(math.MaxInt64)
 	env.OnScriptCalls = func(calls []saga.ScriptCall) {
@@ -316,25 +316,25 @@ func newRunID() string {
 
 // worker is what the sessions of a loop share.
 type worker struct {
-	srv        *Server
-	fenced     bool         // the node may not serve its shards, as of now
-	runner     *saga.Runner // nil: none was needed yet
-	now        int64        // Unix milliseconds, when the clock was read last
-	timed      bool         // now was read in this turn, and after this input
-	loop       *peer.Loop
-	prefetched prefetched
-	pipes      pipeMemory
-	calls      turnCalls
-	hot        hotKeys
-	began      time.Time // of the command that was timed last
-	turnCounts
+	srv            *Server
+	fenced         bool         // the node may not serve its shards, as of now
+	runner         *saga.Runner // nil: none was needed yet
+	now            int64        // Unix milliseconds, when the clock was read last
+	clockRead      bool         // now was read in this turn, and after this input
+	loop           *peer.Loop
+	lookahead      lookahead
+	pools          reorderPools
+	metrics        loopMetrics
+	hot            hotKeySampler
+	lastTimedStart time.Time // of the command that was timed last
+	loopCounts
 	scratch
 
-	driving int // calls in flight that the loop coordinates
-	waiting int // sessions that await replies
-	batcher *coordinator.Batcher
-	alarm   alarm
-	sizes   sizes
+	coordinating int // calls in flight that the loop coordinates
+	waiting      int // sessions that await replies
+	batcher      *coordinator.Batcher
+	wakeup       wakeupTimer
+	dbSize       dbSizer
 }
 
 // scratch is memory that one command after the other uses, so that none allocates it.
@@ -342,17 +342,17 @@ type scratch struct {
 	req    engine.Request
 	call   saga.Call
 	local  LocalCall
-	queue  *queue // nil: in use
+	queue  *multiQueue // nil: in use
 	remote wire.Request
 	keys   []command.KeyPos
 }
 
 // turnCounts are a loop's counters of this turn, see Stats.
-type turnCounts struct{ commands, errors, inline, netIn, netOut uint64 }
+type loopCounts struct{ commands, errors, inline, netIn, netOut uint64 }
 
 // NewWorker implements netloop.Handler.
 func (srv *Server) NewWorker() any {
-	w := &worker{srv: srv, calls: turnCalls{byID: make([]turnCounter, srv.Env.Table.Len())}}
+	w := &worker{srv: srv, metrics: loopMetrics{byID: make([]loopCounter, srv.Env.Table.Len())}}
 	if srv.PeerNet != nil {
 		w.loop = srv.PeerNet.NewLoop()
 	}
@@ -365,25 +365,25 @@ func LoopOf(w any) *peer.Loop { return w.(*worker).loop }
 // Turn implements netloop.Handler.
 func (srv *Server) EndIteration(w any) (mayYield bool) {
 	wk := w.(*worker)
-	wk.begin()
-	wk.timed = false
+	wk.startBatches()
+	wk.clockRead = false
 	if wk.loop != nil {
 		wk.loop.EndIteration()
 	}
 	if wk.commands > 0 || wk.errors > 0 {
-		srv.flush(wk)
+		srv.flushStats(wk)
 	}
 	return wk.waiting == 0
 }
 
 // Answer implements netloop.Gatherer.
-func (w *worker) Answer() (sends bool) {
+func (w *worker) FlushReplies() (sends bool) {
 	return w.loop != nil && (w.loop.Emit() || w.batcher != nil && w.batcher.Pending())
 }
 
 // begin starts the sagas of calls that were grouped.
-func (w *worker) begin() {
-	w.sizes.begin()
+func (w *worker) startBatches() {
+	w.dbSize.begin()
 	if w.batcher == nil || !w.batcher.Pending() {
 		return
 	}
@@ -393,12 +393,12 @@ func (w *worker) begin() {
 		w.batcher.StartReady(now)
 	}
 	if w.batcher.Pending() {
-		w.alarm.set()
+		w.wakeup.arm()
 	}
 }
 
 // flush adds what the worker has counted to the totals.
-func (srv *Server) flush(wk *worker) {
+func (srv *Server) flushStats(wk *worker) {
 	srv.Stats.Commands.Add(wk.commands)
 	srv.Stats.Inline.Add(wk.inline)
 	srv.Stats.NetIn.Add(wk.netIn)
@@ -406,10 +406,10 @@ func (srv *Server) flush(wk *worker) {
 	if wk.errors > 0 {
 		srv.Stats.Errors.Add(wk.errors)
 	}
-	wk.turnCounts = turnCounts{}
-	srv.Calls.add(&wk.calls, srv.Limits.Load().Slow.Tracks)
+	wk.loopCounts = loopCounts{}
+	srv.Metrics.merge(&wk.metrics, srv.Limits.Load().Slow.Tracking)
 	if len(wk.hot.samples) > 0 {
-		wk.hot.weigh(&srv.Calls, wk.began)
+		wk.hot.aggregate(&srv.Metrics, wk.lastTimedStart)
 	}
 }
 
@@ -417,22 +417,22 @@ func (srv *Server) flush(wk *worker) {
 // each input, after that was read from its socket: a loop may stop for seconds between two clients of
 // one turn, and meanwhile another node may have taken over the shards.
 func (w *worker) clock() int64 {
-	if !w.timed {
+	if !w.clockRead {
 		now := time.Now()
-		w.now, w.timed = now.UnixMilli(), true
+		w.now, w.clockRead = now.UnixMilli(), true
 		w.fenced = w.srv.fencedAt(now)
 	}
 	return w.now
 }
 
 // Serve says until when the node may serve its shards, as clock.Now has it.
-func (srv *Server) Serve(until time.Duration) {
+func (srv *Server) RenewLease(until time.Duration) {
 	lapsed := srv.Fenced()
 	if lapsed {
 		srv.Env.Liveness.LeaseRegained()
 	}
 	if srv.lease.Store(int64(until)); lapsed && srv.Stats.Blocked.Load() > 0 {
-		waitAnew(srv.blocked(), func(b *blocking) *stand { return &b.stands[0] }) // others may have given them up
+		requeueBlocked(srv.blockedCommands(), func(b *blockedCommand) *waitQueue { return &b.queues[0] }) // others may have given them up
 	}
 }
 

@@ -28,10 +28,10 @@ type Session struct {
 	router   router
 	inflight inflight
 	tx       transaction
-	blocked  *blocking // the blocking command that the client waits in, nil: none
+	blocked  *blockedCommand // the blocking command that the client waits in, nil: none
 	last     *command.Info
-	posts    posts
-	public   public
+	poster   loopPoster
+	shared   sharedState
 }
 
 // ConnSettings are what a client has set for its connection. RESET resets them.
@@ -57,13 +57,13 @@ type ConnSettings struct {
 }
 
 // public is what other goroutines may read of a session.
-type public struct {
+type sharedState struct {
 	killed   atomic.Bool
 	buffered atomic.Int64 // its part of the node's client memory, see countClient
 
 	mu      sync.Mutex
 	info    ClientInfo
-	blocked *blocking
+	blocked *blockedCommand
 }
 
 // ClientInfo describes a session as of the end of its last turn, for CLIENT LIST and its kin.
@@ -80,33 +80,33 @@ type ClientInfo struct {
 	Unread, Unsent int
 	// Words is the bytes of the large words of an unfinished command that are whole. Word is those of the one that is being
 	// read, and Arrived how many of these have come.
-	ArgBytes, LargeArgSize, Arrived int
-	Watches, WatchBytes             int   // the number of watched keys, and the total length of their names
-	Seen                            int64 // when its last input came, Unix milliseconds
-	authStart                       int64 // when it connected, or lost its authentication by RESET, Unix milliseconds
+	ArgBytes, LargeArgSize, LargeArgReceived int
+	Watches, WatchBytes                      int   // the number of watched keys, and the total length of their names
+	LastActive                               int64 // when its last input came, Unix milliseconds
+	authStart                                int64 // when it connected, or lost its authentication by RESET, Unix milliseconds
 }
 
 func newSession(p *Port, c *netloop.Conn, w *worker) *Session {
 	s := &Session{ID: p.server.newClientID(), Server: p.server, Port: p, Conn: c, w: w}
-	s.Replies.conn, s.Replies.w, s.Replies.memory = c, w, &w.pipes
-	s.posts.conn, s.posts.server = c, s.Server
+	s.Replies.conn, s.Replies.w, s.Replies.pools = c, w, &w.pools
+	s.poster.conn, s.poster.server = c, s.Server
 	s.router.s, s.inflight.s, s.tx.s = s, s, s
-	s.input.seen, s.public.info.Since = w.clock(), time.Now()
-	s.restore()
+	s.input.lastActive, s.shared.info.Since = w.clock(), time.Now()
+	s.resetSettings()
 	return s
 }
 
 // restore sets the settings of a new connection.
-func (s *Session) restore() {
+func (s *Session) resetSettings() {
 	users := s.Server.Limits.Load().Users
 	s.ConnSettings = ConnSettings{User: users.Default, Authed: users.NoAuthRequired() && s.Server.Loading() == ""}
 	s.Conn.W.Proto = reply.RESP2
-	s.public.mu.Lock()
-	if s.public.info.Authed || s.public.info.authStart == 0 { // RESET must not extend the time to authenticate
-		s.public.info.authStart = s.w.clock()
+	s.shared.mu.Lock()
+	if s.shared.info.Authed || s.shared.info.authStart == 0 { // RESET must not extend the time to authenticate
+		s.shared.info.authStart = s.w.clock()
 	}
-	s.public.mu.Unlock()
-	s.Publish(0)
+	s.shared.mu.Unlock()
+	s.UpdateInfo(0)
 }
 
 // Reset implements RESET.
@@ -115,14 +115,14 @@ func (s *Session) Reset() {
 	s.tx.unwatch()
 	s.detach()
 	s.Replies.Mode = ReplyOn
-	s.restore()
+	s.resetSettings()
 	s.Refresh()
 }
 
 // Refresh applies settings, and the session's own authentication, that have changed during a turn.
 func (s *Session) Refresh() {
 	l := s.Server.Limits.Load()
-	if l != s.input.settings && !s.posts.closed.Load() {
+	if l != s.input.settings && !s.poster.closed.Load() {
 		s.refreshUser(l.Users)
 	}
 	s.input.refresh(l, s.Authed || l.Users.NoAuthRequired() && s.Server.Loading() == "")
@@ -130,27 +130,27 @@ func (s *Session) Refresh() {
 
 // Info describes the session. It may be called from any goroutine.
 func (s *Session) Info() ClientInfo {
-	s.public.mu.Lock()
-	defer s.public.mu.Unlock()
-	info := s.public.info
-	info.Unsent, info.Arrived = int(s.Conn.Unsent()), min(int(s.Conn.Arrived()), info.LargeArgSize)
+	s.shared.mu.Lock()
+	defer s.shared.mu.Unlock()
+	info := s.shared.info
+	info.Unsent, info.LargeArgReceived = int(s.Conn.Unsent()), min(int(s.Conn.TargetFilled()), info.LargeArgSize)
 	return info
 }
 
 // SetLibrary names the client's library, or its version.
 func (s *Session) SetLibrary(version bool, value string) {
-	s.public.mu.Lock()
-	defer s.public.mu.Unlock()
+	s.shared.mu.Lock()
+	defer s.shared.mu.Unlock()
 	if version {
-		s.public.info.Library[1] = value
+		s.shared.info.Library[1] = value
 	} else {
-		s.public.info.Library[0] = value
+		s.shared.info.Library[0] = value
 	}
 }
 
 // Publish updates Info. input is the least number of unread bytes to show: those of a command that is
 // answered after its turn.
-func (s *Session) Publish(input int) {
+func (s *Session) UpdateInfo(input int) {
 	queued, queuedBytes, queuedArgs := -1, 0, 0
 	if q := s.tx.queue; q != nil {
 		queued, queuedBytes, queuedArgs = len(q.commands), q.args.Size(), q.args.Len()
@@ -159,11 +159,11 @@ func (s *Session) Publish(input int) {
 	if s.last != nil {
 		name = s.last.FullName
 	}
-	p := &s.public
+	p := &s.shared
 	p.mu.Lock()
 	i := &p.info // changed in place, as a copy of it costs each turn some 20 ns
 	i.ConnSettings, i.Command, i.Queued, i.QueuedBytes = s.ConnSettings, name, queued, queuedBytes
-	i.Blocked, i.Proto, i.Seen = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.seen
+	i.Blocked, i.Proto, i.LastActive = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.lastActive
 	i.Unread = max(s.Conn.Unread(), s.input.size, input)
 	i.ArgBytes, i.LargeArgSize, i.Watches = s.input.largeArgBytes, s.input.largeArg.Size(), len(s.tx.watches)
 	i.QueuedArgs = queuedArgs
@@ -175,19 +175,19 @@ func (s *Session) Publish(input int) {
 }
 
 // Input returns how many bytes of input the session got in this turn.
-func (s *Session) Input() int { return s.input.size }
+func (s *Session) InputBytes() int { return s.input.size }
 
 // Closed implements netloop.Session.
 func (s *Session) Closed() {
-	s.posts.end()
-	s.input.end()
-	s.input.release(s)
+	s.poster.close()
+	s.input.releaseLargeArgs()
+	s.input.clearHeld(s)
 	if s.Replies.len() > 0 {
 		s.w.waiting--
 	}
-	s.posts.guard(func() {
+	s.poster.runGuarded(func() {
 		if s.blocked != nil {
-			s.blocked.end()
+			s.blocked.cancel()
 		}
 		s.tx.unwatch()
 		s.detach()

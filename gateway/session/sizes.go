@@ -14,18 +14,18 @@ import (
 // sizes answers DBSIZE where shards are on several nodes, for all clients of a loop together. It looks at the tallies of all
 // nodes, twice: if none has changed since the look before, there was a moment after the command had come at which all were as
 // they are. The look before may be one for earlier clients. If tallies change all the time, a saga counts.
-type sizes struct {
-	w     *worker
-	next  []sized // wait for a look that has not begun
-	asked []sized // wait for the one under way
-	looks int     // how many there were for these
-	left  int     // answers that are still awaited
+type dbSizer struct {
+	w         *worker
+	queued    []dbSizeRequest // wait for a look that has not begun
+	current   []dbSizeRequest // wait for the one under way
+	rounds    int             // how many there were for these
+	remaining int             // answers that are still awaited
 
-	last, now []nodeTally // of the look before, and of this one
+	prevTallies, tallies []nodeTally // of the look before, and of this one
 }
 
 // sized is a DBSIZE that waits.
-type sized struct {
+type dbSizeRequest struct {
 	f      *inflight
 	ticket uint64
 	db     int
@@ -39,69 +39,69 @@ type nodeTally struct {
 }
 
 // maxLooks is how often tallies are looked at for one DBSIZE.
-const maxLooks = 5
+const maxDBSizeRounds = 5
 
 // isSize tells whether the command is a DBSIZE of the whole cluster that sizes can answer.
-func (f *inflight) isSize(cmd *command.Info) bool {
-	return cmd == f.s.Server.Env.DBSize && !f.s.Port.OfNode(cmd) && f.s.w.loop != nil
+func (f *inflight) isClusterDBSize(cmd *command.Info) bool {
+	return cmd == f.s.Server.Env.DBSize && !f.s.Port.NodeScoped(cmd) && f.s.w.loop != nil
 }
 
 // begin begins a look for those who wait, at the end of a turn.
-func (z *sizes) begin() {
-	if len(z.next) > 0 && len(z.asked) == 0 {
-		z.asked, z.next, z.looks = z.next, nil, 0
-		z.look()
+func (z *dbSizer) begin() {
+	if len(z.queued) > 0 && len(z.current) == 0 {
+		z.current, z.queued, z.rounds = z.queued, nil, 0
+		z.poll()
 	}
 }
 
-func (z *sizes) look() {
+func (z *dbSizer) poll() {
 	w := z.w
 	w.clock()
 	d := w.srv.Env.Topology.Load()
-	z.last, z.now = z.now, z.last[:0]
-	z.looks++
-	z.left = 1 // until all are asked
+	z.prevTallies, z.tallies = z.tallies, z.prevTallies[:0]
+	z.rounds++
+	z.remaining = 1 // until all are asked
 	for i := range d.Members {
 		n := nodeTally{node: d.Members[i].Number}
 		switch {
 		case !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n.node }):
 			continue
 		case n.node != d.Self:
-			if w.loop.Tally(n.node, z, uint64(len(z.now))) {
-				z.left++
+			if w.loop.RequestKeyCounts(n.node, z, uint64(len(z.tallies))) {
+				z.remaining++
 			}
 		case !w.fenced:
 			if v, ok := w.srv.Env.Tally.Snapshot(); ok {
 				n.epoch, n.view = d.Epoch, v
 			}
 		}
-		z.now = append(z.now, n)
+		z.tallies = append(z.tallies, n)
 	}
 	z.onResponse()
 }
 
 // answered is called for each node's answer, and once when all were asked.
-func (z *sizes) onResponse() {
-	if z.left--; z.left > 0 {
+func (z *dbSizer) onResponse() {
+	if z.remaining--; z.remaining > 0 {
 		return
 	}
 	switch {
-	case z.whole() && slices.Equal(z.last, z.now):
+	case z.coversAllShards() && slices.Equal(z.prevTallies, z.tallies):
 		z.reply()
-	case z.looks < maxLooks:
-		z.look()
+	case z.rounds < maxDBSizeRounds:
+		z.poll()
 	default:
-		for _, a := range z.take() {
-			a.f.s.posts.guard(func() { a.f.sizeBySaga(a) })
+		for _, a := range z.takeCurrent() {
+			a.f.s.poster.runGuarded(func() { a.f.dbSizeBySaga(a) })
 		}
 	}
 }
 
 // whole tells whether the nodes that have answered have all shards, by one directory.
-func (z *sizes) whole() bool {
+func (z *dbSizer) coversAllShards() bool {
 	open := int64(0)
-	for i := range z.now {
-		if open += z.now[i].view.Open; z.now[i].epoch == 0 || z.now[i].epoch != z.now[0].epoch {
+	for i := range z.tallies {
+		if open += z.tallies[i].view.Open; z.tallies[i].epoch == 0 || z.tallies[i].epoch != z.tallies[0].epoch {
 			return false
 		}
 	}
@@ -109,65 +109,65 @@ func (z *sizes) whole() bool {
 }
 
 // take returns those who have waited for this look.
-func (z *sizes) take() (list []sized) {
-	list, z.asked = z.asked, nil
+func (z *dbSizer) takeCurrent() (list []dbSizeRequest) {
+	list, z.current = z.current, nil
 	return list
 }
 
-func (z *sizes) reply() {
+func (z *dbSizer) reply() {
 	out := reply.Writer{}
-	for _, a := range z.take() {
+	for _, a := range z.takeCurrent() {
 		sum := int64(0)
-		for i := range z.now {
-			sum += z.now[i].view.Keys[a.db]
+		for i := range z.tallies {
+			sum += z.tallies[i].view.Keys[a.db]
 		}
 		out.Buf = out.Buf[:0]
 		out.Int(sum)
-		a.f.s.posts.guard(func() { (*driver)(a.f).Done(a.ticket, out.Buf) })
+		a.f.s.poster.runGuarded(func() { (*driver)(a.f).Done(a.ticket, out.Buf) })
 	}
 }
 
 // Replied implements peer.Asker.
-func (z *sizes) Replied(i uint64, content []byte) {
-	if v, epoch, ok := peer.ReadTally(content); ok {
-		z.now[i].epoch, z.now[i].view = epoch, v
+func (z *dbSizer) Replied(i uint64, content []byte) {
+	if v, epoch, ok := peer.ParseKeyCounts(content); ok {
+		z.tallies[i].epoch, z.tallies[i].view = epoch, v
 	}
 	z.onResponse()
 }
 
 // Refused implements peer.Asker.
-func (z *sizes) Refused(uint64, []byte) { z.onResponse() }
+func (z *dbSizer) Refused(uint64, []byte) { z.onResponse() }
 
 // Deferred implements peer.Asker.
-func (z *sizes) Deferred(uint64, []byte) { z.onResponse() }
+func (z *dbSizer) Deferred(uint64, []byte) { z.onResponse() }
 
 // Unknown implements peer.Asker.
-func (z *sizes) Unknown(uint64, []byte) { z.onResponse() }
+func (z *dbSizer) Unknown(uint64, []byte) { z.onResponse() }
 
 // isLook tells whether the command may be in flight with others like it, as it changes nothing and has no key of its own.
 func (f *inflight) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
-	if f.isSize(cmd) {
+	if f.isClusterDBSize(cmd) {
 		return true
 	}
 	_, begins := f.s.Server.Env.StartSlot(&saga.Call{Cmd: cmd, Args: args})
-	return begins && !f.s.Port.Cluster
+	return begins && !f.s.Port.ClusterMode
 }
 
 // size makes a DBSIZE wait for the next look.
-func (f *inflight) size(call *saga.Call, ticket uint64) {
-	z := &f.s.w.sizes
+func (f *inflight) queueDBSize(call *saga.Call, ticket uint64) {
+	z := &f.s.w.dbSize
 	z.w = f.s.w
-	z.next = append(z.next, sized{f, ticket, call.DB})
+	z.queued = append(z.queued, dbSizeRequest{f, ticket, call.DB})
 }
 
 // sizeBySaga carries a DBSIZE out as a saga.
-func (f *inflight) sizeBySaga(a sized) {
-	if f.s.posts.closed.Load() {
-		f.s.w.driving--
+func (f *inflight) dbSizeBySaga(a dbSizeRequest) {
+	if f.s.poster.closed.Load() {
+		f.s.w.coordinating--
 		return
 	}
 	cmd := f.s.Server.Env.DBSize
 	call := &saga.Call{Cmd: cmd, Args: [][]byte{[]byte(cmd.Name)}, DB: a.db}
-	f.s.router.prepare(call, &reply.Writer{Proto: f.s.Conn.W.Proto})
+	f.s.router.prepareCall(call, &reply.Writer{Proto: f.s.Conn.W.Proto})
 	f.coordinate(call, a.ticket)
 }

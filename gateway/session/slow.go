@@ -23,41 +23,41 @@ type SlowLimits struct {
 	Micros      int64 // slowlog-log-slower-than, below 0: nothing is logged
 	Entries     int64 // slowlog-max-len
 	SpikeMillis int64 // latency-monitor-threshold, 0: latencies are not monitored
-	Tracks      bool  // latency-tracking: calls are counted by how long they took
+	Tracking    bool  // latency-tracking: calls are counted by how long they took
 }
 
 const (
 	// fineMicros: who asks for less wants to see quick commands, too, and pays for it.
-	fineMicros = 1000
+	fineGrainedMicros = 1000
 	// quickWords is how many words a quick command has at most.
 	maxFastArgs = 64
 )
 
 // quick tells whether a command's time does not depend on how large its value is.
-func quick(info *command.Info) bool {
+func isFast(info *command.Info) bool {
 	return info.Flags&command.Fast != 0 && info.Flags&command.Blocking == 0 || info.Spec.Complexity == "O(1)"
 }
 
 // timesAll tells whether each call of a command with so many words is timed.
-func (l *SlowLimits) timesAll(quick bool, args int) bool {
-	return l.timed() && (!quick || args > maxFastArgs || l.Micros >= 0 && l.Micros < fineMicros)
+func (l *SlowLimits) timesEveryCall(fast bool, args int) bool {
+	return l.enabled() && (!fast || args > maxFastArgs || l.Micros >= 0 && l.Micros < fineGrainedMicros)
 }
 
-func (l *SlowLimits) timed() bool { return l.Micros >= 0 || l.SpikeMillis > 0 }
+func (l *SlowLimits) enabled() bool { return l.Micros >= 0 || l.SpikeMillis > 0 }
 
 // timing is a command that has begun and is not answered yet.
 type timing struct {
-	start time.Time
-	args  words.Packed  // as SLOWLOG shows them, empty: it does not want the command
-	info  *command.Info // nil: its statistics do not want it
-	calls uint64        // of these, for how many it stands; 0: for those of its turn, which has not ended
-	took  time.Duration // if it was answered before that
-	idle  time.Duration // for how long it was blocked
+	start   time.Time
+	args    words.Packed  // as SLOWLOG shows them, empty: it does not want the command
+	info    *command.Info // nil: its statistics do not want it
+	calls   uint64        // of these, for how many it stands; 0: for those of its turn, which has not ended
+	took    time.Duration // if it was answered before that
+	blocked time.Duration // for how long it was blocked
 }
 
 // awaited returns the timing of a command that was dispatched, nil if it is answered. Else it goes on elsewhere,
 // perhaps with a ticket.
-func (r *router) awaited(ticket uint64, start time.Time) *timing {
+func (r *router) pendingTiming(ticket uint64, start time.Time) *timing {
 	t := &r.timing
 	if a := r.s.Replies.find(ticket); a != nil {
 		t = &a.timing
@@ -65,7 +65,7 @@ func (r *router) awaited(ticket uint64, start time.Time) *timing {
 		return nil
 	}
 	if *t == nil {
-		if *t = r.s.w.calls.free.take(); *t == nil {
+		if *t = r.s.w.metrics.free.get(); *t == nil {
 			*t = &timing{}
 		}
 		**t = timing{start: start, args: (*t).args[:0]}
@@ -74,28 +74,28 @@ func (r *router) awaited(ticket uint64, start time.Time) *timing {
 }
 
 // timed gives SLOWLOG a command that was dispatched. shown appends its words as the log shows them.
-func (r *router) timed(ticket uint64, start time.Time, took time.Duration, shown func(words.Packed) words.Packed) {
-	if t := r.awaited(ticket, start); t != nil {
-		t.args = shown(t.args[:0])
-	} else if r.slow(took) {
-		r.logSlow(start, took, shown(nil))
+func (r *router) submitSlowlog(ticket uint64, start time.Time, took time.Duration, appendArgs func(words.Packed) words.Packed) {
+	if t := r.pendingTiming(ticket, start); t != nil {
+		t.args = appendArgs(t.args[:0])
+	} else if r.recordLatency(took) {
+		r.logSlow(start, took, appendArgs(nil))
 	}
 }
 
 // blockedSince takes a wait that ends now out of the time of the command that the client waits for.
-func (r *router) blockedSince(began time.Time) {
+func (r *router) excludeBlockedTime(began time.Time) {
 	if r.timing != nil {
-		r.timing.idle += time.Since(began)
+		r.timing.blocked += time.Since(began)
 	}
 }
 
 // answered ends the timing of a command that went on elsewhere; t may be nil.
-func (r *router) answered(t *timing) {
+func (r *router) finishTiming(t *timing) {
 	if t == nil {
 		return
 	}
-	took := max(time.Since(t.start)-t.idle, 1)
-	if len(t.args) > 0 && r.slow(took) {
+	took := max(time.Since(t.start)-t.blocked, 1)
+	if len(t.args) > 0 && r.recordLatency(took) {
 		r.logSlow(t.start, took, t.args)
 	}
 	if t.info != nil && t.calls == 0 {
@@ -103,23 +103,23 @@ func (r *router) answered(t *timing) {
 		return
 	}
 	if srv := r.s.Server; t.info != nil {
-		srv.Calls.byID[t.info.ID].note(took, t.calls, srv.Limits.Load().Slow.Tracks)
+		srv.Metrics.byID[t.info.ID].recordLatency(took, t.calls, srv.Limits.Load().Slow.Tracking)
 	}
-	r.s.w.calls.free.give(t)
+	r.s.w.metrics.free.put(t)
 }
 
 // slow notes a latency, and tells whether SLOWLOG has the command.
-func (r *router) slow(took time.Duration) bool {
+func (r *router) recordLatency(took time.Duration) bool {
 	l := &r.s.Server.Limits.Load().Slow
-	r.s.Server.Calls.Latency.Note(CommandEvent, took, l.SpikeMillis)
+	r.s.Server.Metrics.Latency.Record(CommandEvent, took, l.SpikeMillis)
 	return l.Micros >= 0 && took.Microseconds() >= l.Micros
 }
 
-func (r *router) logSlow(start time.Time, took time.Duration, shown words.Packed) {
+func (r *router) logSlow(start time.Time, took time.Duration, args words.Packed) {
 	s := r.s
-	s.Server.Calls.Slow.add(SlowCommand{
+	s.Server.Metrics.SlowLog.add(SlowCommand{
 		ID: s.Server.newClientID(), Began: start.UnixMicro(), Took: took.Microseconds(),
-		Args: shown, Client: s.Conn.Remote, Name: s.Name,
+		Args: args, Client: s.Conn.Remote, Name: s.Name,
 	}, s.Server.Limits.Load().Slow.Entries)
 }
 
@@ -140,18 +140,18 @@ type SlowLog struct {
 
 // add adds an entry, with a copy of its words. Under overload every command is slow, so that takes the memory of the
 // entry which it pushes out.
-func (l *SlowLog) add(c SlowCommand, most int64) {
+func (l *SlowLog) add(c SlowCommand, limit int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var memory words.Packed
-	if n := int64(len(l.list)); n > 0 && n >= most {
+	if n := int64(len(l.list)); n > 0 && n >= limit {
 		memory = l.list[0].Args[:0]
 	}
 	c.Args = append(memory, c.Args...)
 	l.list = append(l.list, c)
-	if over := int64(len(l.list)) - most; over > 0 {
-		clear(l.list[:over])
-		l.list = l.list[over:]
+	if excess := int64(len(l.list)) - limit; excess > 0 {
+		clear(l.list[:excess])
+		l.list = l.list[excess:]
 	}
 }
 
@@ -187,12 +187,12 @@ func (l *SlowLog) Reset() {
 
 // What an entry shows of a command, as in Redis.
 const (
-	maxLoggedArgs = 32
-	loggedBytes   = 128 // of each
+	maxLoggedArgs     = 32
+	maxLoggedArgBytes = 128 // of each
 )
 
 // secrets are the words behind which passwords stand, and how many.
-var secrets = map[string]map[string]int{
+var secretArgs = map[string]map[string]int{
 	"acl|setuser":   {"setuser": math.MaxInt},
 	"auth":          {"auth": 2},
 	"hello":         {"auth": 2},
@@ -202,14 +202,14 @@ var secrets = map[string]map[string]int{
 }
 
 // logged appends a command's words as the log shows them: shortened, and without passwords.
-func logged(to words.Packed, info *command.Info, args [][]byte) words.Packed {
+func appendLoggedArgs(to words.Packed, info *command.Info, args [][]byte) words.Packed {
 	for i, arg := range redacted(info, args[:min(len(args), maxLoggedArgs)]) {
 		switch {
 		case i == maxLoggedArgs-1 && len(args) > maxLoggedArgs:
 			to = to.Add(fmt.Appendf(nil, "... (%d more arguments)", len(args)-i))
-		case len(arg) > loggedBytes:
+		case len(arg) > maxLoggedArgBytes:
 			var more [32]byte
-			to = to.Add(arg[:loggedBytes], strconv.AppendInt(append(more[:0], "... ("...), int64(len(arg)-loggedBytes), 10), []byte(" more bytes)"))
+			to = to.Add(arg[:maxLoggedArgBytes], strconv.AppendInt(append(more[:0], "... ("...), int64(len(arg)-maxLoggedArgBytes), 10), []byte(" more bytes)"))
 		default:
 			to = to.Add(arg)
 		}
@@ -219,13 +219,13 @@ func logged(to words.Packed, info *command.Info, args [][]byte) words.Packed {
 
 // redacted returns a command's words without passwords: args itself, if it has none.
 func redacted(info *command.Info, args [][]byte) [][]byte {
-	behind := secrets[info.FullName]
-	if behind == nil {
+	secretCounts := secretArgs[info.FullName]
+	if secretCounts == nil {
 		return args
 	}
 	shown := slices.Clone(args)
 	for i, arg := range shown {
-		for at := range min(behind[strings.ToLower(string(arg))], len(shown)-i-1) {
+		for at := range min(secretCounts[strings.ToLower(string(arg))], len(shown)-i-1) {
 			shown[i+1+at] = []byte("(redacted)")
 		}
 	}
@@ -233,27 +233,27 @@ func redacted(info *command.Info, args [][]byte) [][]byte {
 }
 
 // logged appends the only command of a transaction, or EXEC and each command as one word.
-func (q *queue) logged(to words.Packed) words.Packed {
+func (q *multiQueue) appendSlowlogArgs(to words.Packed) words.Packed {
 	if len(q.commands) == 1 {
-		return logged(to, q.commands[0].Cmd, q.commands[0].Args)
+		return appendLoggedArgs(to, q.commands[0].Cmd, q.commands[0].Args)
 	}
 	var few [8][]byte
 	all := append(few[:0], []byte("EXEC"))
 	for i := range q.commands[:min(len(q.commands), maxLoggedArgs)] {
 		c := &q.commands[i]
-		all = append(all, spaced(logged(to[len(to):], c.Cmd, c.Args))) // in memory that is free until the end
+		all = append(all, joinArgs(appendLoggedArgs(to[len(to):], c.Cmd, c.Args))) // in memory that is free until the end
 	}
 	for range len(q.commands) - maxLoggedArgs {
 		all = append(all, nil) // only their number is shown
 	}
-	return logged(to, &command.Info{}, all)
+	return appendLoggedArgs(to, &command.Info{}, all)
 }
 
 // spaced returns words with spaces between them.
-func spaced(shown words.Packed) []byte {
-	text := make([]byte, 0, len(shown))
-	for arg := []byte(nil); len(shown) > 0; {
-		arg, shown = shown.Next()
+func joinArgs(args words.Packed) []byte {
+	text := make([]byte, 0, len(args))
+	for arg := []byte(nil); len(args) > 0; {
+		arg, args = args.Next()
 		text = append(append(text, arg...), ' ')
 	}
 	return text[:len(text)-1]
@@ -261,5 +261,5 @@ func spaced(shown words.Packed) []byte {
 
 // LogLine returns a command as one line for a log: shortened, and without passwords.
 func LogLine(info *command.Info, args [][]byte) string {
-	return string(spaced(logged(nil, info, args)))
+	return string(joinArgs(appendLoggedArgs(nil, info, args)))
 }

@@ -16,28 +16,28 @@ import (
 
 // postponed is such a command, and its index in the transaction.
 type postponed struct {
-	at   int
-	call LocalCall
+	index int
+	call  LocalCall
 }
 
 // wide tells whether a command concerns all nodes.
-func (srv *Server) wide(cmd *command.Info, args [][]byte) bool {
+func (srv *Server) isClusterWide(cmd *command.Info, args [][]byte) bool {
 	c := &srv.commands[cmd.ID]
-	return c.Here != nil && (c.Wide == nil || c.Wide(args))
+	return c.ForPeer != nil && (c.ClusterWide == nil || c.ClusterWide(args))
 }
 
 // postpone returns the commands of a transaction that concern all nodes, if there are other nodes or one of them
 // waits or writes: libraries and users must not change for a transaction that may still be undone.
 func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	s := t.s
-	writes := func(q saga.Queued) bool {
-		return q.Cmd.Route == command.RouteLocal && (q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd) || s.Server.commands[q.Cmd.ID].Waits)
+	mustPostpone := func(q saga.Queued) bool {
+		return q.Cmd.Route == command.RouteLocal && (q.Cmd.Flags&command.Write != 0 || isACL(q.Cmd) || s.Server.commands[q.Cmd.ID].Async)
 	}
-	if s.Server.Cluster == nil && len(s.Server.Others()) == 0 && !slices.ContainsFunc(queue, writes) {
+	if s.Server.Cluster == nil && len(s.Server.Peers()) == 0 && !slices.ContainsFunc(queue, mustPostpone) {
 		return nil
 	}
 	for i := range queue {
-		if q := &queue[i]; q.Cmd.Route == command.RouteLocal && s.Server.wide(q.Cmd, q.Args) {
+		if q := &queue[i]; q.Cmd.Route == command.RouteLocal && s.Server.isClusterWide(q.Cmd, q.Args) {
 			later = append(later, postponed{i, LocalCall{Cmd: q.Cmd, Args: words.Clone(q.Args), DB: &s.DB}})
 		}
 	}
@@ -65,7 +65,7 @@ func (t *transaction) splice(exec []byte, later []postponed) {
 		for _, p := range parts {
 			out = append(out, p...)
 		}
-		t.s.answer(&reply.Writer{Buf: out})
+		t.s.replyAndResume(&reply.Writer{Buf: out})
 	})
 }
 
@@ -75,22 +75,22 @@ func (t *transaction) runPostponed(later []postponed, parts [][]byte, then func(
 	s.Conn.Pause()
 	for i := range later {
 		p := &later[i]
-		own := p.call
-		settle := func(out *reply.Writer) {
-			parts[p.at] = out.Buf
+		owned := p.call
+		storeReply := func(out *reply.Writer) {
+			parts[p.index] = out.Buf
 			if out.Errs > 0 {
-				s.w.erred(own.Cmd, out.Buf, out.Errs)
+				s.w.countErrors(owned.Cmd, out.Buf, out.Errs)
 			}
 		}
-		own.Out = &reply.Writer{Proto: s.Conn.W.Proto}
-		own.done = func(out *reply.Writer) {
-			settle(out)
+		owned.Out = &reply.Writer{Proto: s.Conn.W.Proto}
+		owned.done = func(out *reply.Writer) {
+			storeReply(out)
 			t.runPostponed(later[i+1:], parts, then)
 		}
-		if s.Server.commands[own.Cmd.ID].Run(s, &own); own.late {
+		if s.Server.commands[owned.Cmd.ID].Run(s, &owned); owned.async {
 			return
 		}
-		settle(own.Out)
+		storeReply(owned.Out)
 	}
 	then()
 }

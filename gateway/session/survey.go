@@ -13,10 +13,10 @@ import (
 // A survey walks over all keys of the node to find out which names take the memory. It holds a shard for about 100 µs at a
 // time and rests ten times as long, so that clients do not feel it.
 const (
-	surveyKeys  = 200
-	surveyRest  = time.Millisecond
-	surveyAgain = 10 * time.Second // how old one may be before the next begins
-	surveyHolds = 5 * time.Minute  // for how long its largest key is taken to be there
+	surveyBatchKeys = 200
+	surveyPause     = time.Millisecond
+	surveyMaxAge    = 10 * time.Second // how old one may be before the next begins
+	largestKeyTTL   = 5 * time.Minute  // for how long its largest key is taken to be there
 )
 
 // Surveyor makes surveys. Its zero value has made none.
@@ -30,7 +30,7 @@ type Surveyor struct {
 func (s *Surveyor) Survey(srv *Server) figures.Survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.running && time.Now().UnixMilli()-s.last.At > surveyAgain.Milliseconds() {
+	if !s.running && time.Now().UnixMilli()-s.last.At > surveyMaxAge.Milliseconds() {
 		s.running, s.last.Seen = true, 0
 		go s.scan(srv)
 	}
@@ -38,40 +38,40 @@ func (s *Surveyor) Survey(srv *Server) figures.Survey {
 }
 
 // Largest returns the largest key, if a survey has ended lately. It begins none.
-func (s *Surveyor) Largest() (k figures.Big) {
+func (s *Surveyor) Largest() (k figures.KeySize) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.last.Largest) > 0 && time.Since(time.UnixMilli(s.last.At)) < surveyHolds {
+	if len(s.last.Largest) > 0 && time.Since(time.UnixMilli(s.last.At)) < largestKeyTTL {
 		k = s.last.Largest[0]
 	}
 	return k
 }
 
 // surveyed is what a walk has found so far.
-type surveyed struct {
+type surveyResult struct {
 	names   figures.Patterns
-	largest figures.Largest
+	largest figures.LargestKeys
 }
 
 // walk looks at all keys once. A shard that leaves meanwhile is counted as far as it was seen.
 func (s *Surveyor) scan(srv *Server) {
-	var found surveyed
-	var mine []*shard.Handle
-	d, of := srv.Env.Topology.Load(), int64(0)
+	var found surveyResult
+	var local []*shard.Handle
+	d, total := srv.Env.Topology.Load(), int64(0)
 	for i, h := range srv.Env.Shards {
 		if d.IsLocal(i) {
-			mine, of = append(mine, h), of+h.Engine.Keys.Load()
+			local, total = append(local, h), total+h.Engine.Keys.Load()
 		}
 	}
-	for _, h := range mine {
+	for _, h := range local {
 		for db := range keyspace.Databases {
 			for pos := uint64(0); pos < keyspace.ScanEnd; {
-				next, seen := surveyPart(h, db, pos, &found)
+				next, seen := surveyBatch(h, db, pos, &found)
 				if pos = next; seen > 0 {
 					s.mu.Lock()
-					s.last.Seen, s.last.Of = s.last.Seen+int64(seen), of
+					s.last.Seen, s.last.Total = s.last.Seen+int64(seen), total
 					s.mu.Unlock()
-					time.Sleep(surveyRest)
+					time.Sleep(surveyPause)
 				}
 			}
 		}
@@ -82,9 +82,9 @@ func (s *Surveyor) scan(srv *Server) {
 }
 
 // surveyPart counts some keys from a position on, and returns the next position: the same, if the shard is busy.
-func surveyPart(h *shard.Handle, db int, pos uint64, found *surveyed) (next uint64, seen int) {
+func surveyBatch(h *shard.Handle, db int, pos uint64, found *surveyResult) (next uint64, seen int) {
 	if !h.Mailbox.TryLockSpin() {
-		time.Sleep(surveyRest)
+		time.Sleep(surveyPause)
 		return pos, 0
 	}
 	defer h.Mailbox.Unlock()
@@ -92,7 +92,7 @@ func surveyPart(h *shard.Handle, db int, pos uint64, found *surveyed) (next uint
 	if h.Engine.Closed() || ks.Len(db) == 0 {
 		return keyspace.ScanEnd, 0
 	}
-	next = ks.Scan(db, pos, surveyKeys, func(r data.Ref) {
+	next = ks.Scan(db, pos, surveyBatchKeys, func(r data.Ref) {
 		seen++
 		name, size := ks.Arena.Key(r), ks.MemBytes(r)+data.TableBytes
 		found.names.Add(name, size, ks.Arena.Expiry(r) != 0)

@@ -27,7 +27,7 @@ func (srv *Server) evictUnauthenticated(l *Limits, now int64) bool {
 	examined := 0
 	for id, s := range srv.clients {
 		if info := s.Info(); info.unauthenticatedBefore(l, now-authGraceMillis) {
-			s.public.killed.Store(true)
+			s.shared.killed.Store(true)
 			delete(srv.clients, id)
 			s.Conn.Post(s.Conn.Close)
 			return true

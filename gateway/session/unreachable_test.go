@@ -37,9 +37,9 @@ func TestFailedWatchFailsExec(t *testing.T) {
 
 	// WATCH can also be refused before it runs.
 	server := tr.nodes[0].Server
-	server.Load("a test")
+	server.SetLoading("a test")
 	expectPrefix("-LOADING", "WATCH", local)
-	if err := server.Loaded(func() error { return nil }); err != nil {
+	if err := server.FinishLoading(func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	expectExec("-EXECABORT")

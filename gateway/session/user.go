@@ -20,19 +20,19 @@ type Access struct {
 }
 
 // Guard is a node's own part of access control.
-type Guard struct {
-	Log      access.Log
-	attempts access.Attempts
+type AccessControl struct {
+	Log    access.Log
+	logins access.LoginLimiter
 	// Describe returns a client's line of CLIENT LIST.
 	Describe func(s *Session) string
 	// MayListen tells whether a client's user may have all of its subscriptions.
-	MayListen func(s *Session) bool
+	SubscriptionsAllowed func(s *Session) bool
 }
 
 // The errors of a login.
 const (
-	ErrWrongPass reply.Error = "WRONGPASS invalid username-password pair or user is disabled."
-	ErrBarred    reply.Error = "ERR too many wrong passwords from this address (auth-max-failures): try again in a minute"
+	ErrWrongPass       reply.Error = "WRONGPASS invalid username-password pair or user is disabled."
+	ErrTooManyFailures reply.Error = "ERR too many wrong passwords from this address (auth-max-failures): try again in a minute"
 )
 
 // Authenticate returns the user with this name and password, for a client at remote, "ip:port". The error is ErrWrongPass,
@@ -40,11 +40,11 @@ const (
 func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply.Error) {
 	l := srv.Limits.Load()
 	var u *acl.User
-	if srv.Guard.attempts.Check(remote, name, password, l.MaxFailures, time.Now(), func() bool {
+	if srv.ACL.logins.Check(remote, name, password, l.MaxFailures, time.Now(), func() bool {
 		u = l.Users.Authenticate(name, password)
 		return u != nil
 	}) {
-		return nil, ErrBarred
+		return nil, ErrTooManyFailures
 	}
 	loading := srv.Loading()
 	// The cluster may have users and passwords that the node does not know yet.
@@ -61,7 +61,7 @@ func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply
 func (s *Session) Login(r *LocalCall, name, password string) reply.Error {
 	u, err := s.Server.Authenticate(s.Conn.Remote, name, password)
 	if err != "" {
-		s.logDenial(acl.Denial{Reason: acl.DeniedAuth, Object: string(r.Args[0])}, contextOf(r.Tx != nil), name)
+		s.logDenial(acl.Denial{Reason: acl.DeniedAuth, Object: string(r.Args[0])}, denialContext(r.Tx != nil), name)
 		return err
 	}
 	s.User, s.Authed = u, true
@@ -84,7 +84,7 @@ func (srv *Server) UsersChanged() {
 		return
 	}
 	for _, s := range srv.Clients() {
-		s.posts.whileOpen(s.Refresh)
+		s.poster.postIfOpen(s.Refresh)
 	}
 }
 
@@ -95,7 +95,7 @@ func (s *Session) refreshUser(users *acl.Users) {
 	switch deleted := s.User == acl.Nobody; {
 	case deleted && s.last != nil && (s.last.Spec == &execSpec || isACL(s.last)):
 		s.closeDeletedUser()
-	case deleted, s.Subs > 0 && s.User.Restricted && !s.Server.Guard.MayListen(s):
+	case deleted, s.Subs > 0 && s.User.Restricted && !s.Server.ACL.SubscriptionsAllowed(s):
 		s.Conn.CloseAfterReply() // it gets no more messages
 		s.Kill()
 	}
@@ -115,13 +115,13 @@ func (s *Session) revalidateLogin(users *acl.Users) {
 	if s.User == acl.Node {
 		return
 	}
-	now := users.Find(s.User.Name)
-	stale := s.Authed && (now == nil || now.LoginRules() != s.User.LoginRules())
-	if s.User = now; stale || !s.Authed {
+	current := users.Find(s.User.Name)
+	stale := s.Authed && (current == nil || current.LoginRules() != s.User.LoginRules())
+	if s.User = current; stale || !s.Authed {
 		s.User, s.Authed = users.Default, users.NoAuthRequired()
 	}
 	if stale || (s.Monitors || s.Subs > 0 || s.Tracking != nil) && (!s.Authed || s.User.Restricted) {
-		s.public.killed.Store(true)
+		s.shared.killed.Store(true)
 		s.Conn.Post(s.Conn.Close)
 	}
 }
@@ -133,7 +133,7 @@ func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 		return ""
 	}
 	s.last = info
-	s.logDenial(d, contextOf(s.tx.queue != nil), s.User.Name)
+	s.logDenial(d, denialContext(s.tx.queue != nil), s.User.Name)
 	if d.Reason == acl.DeniedCommand {
 		return reply.Error("NOPERM this user has no permissions to run the '" + d.Object + "' command")
 	}
@@ -146,7 +146,7 @@ var deniedSpec = command.Spec{
 	Flags: command.Internal | command.Admin, Route: command.RouteLocal,
 }
 
-func answerDenied(_ *Session, r *LocalCall) {
+func replyDenied(_ *Session, r *LocalCall) {
 	r.Out.Error("NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
 		"This command is no longer allowed for the following reason: no permission to " + reply.Error(r.Args[1]))
 }
@@ -161,13 +161,13 @@ var deniedInExec = [...]string{
 func (s *Session) checkQueueACL(queue []saga.Queued) {
 	for i, q := range queue {
 		if d := s.User.Check(q.Cmd, q.Args, &s.w.keys); d.Reason != acl.Allowed {
-			s.logDenial(d, contextOf(true), s.User.Name)
+			s.logDenial(d, denialContext(true), s.User.Name)
 			queue[i] = saga.Queued{Cmd: s.Server.Env.Find(deniedSpec.Name), Args: [][]byte{[]byte(deniedSpec.Name), []byte(deniedInExec[d.Reason])}}
 		}
 	}
 }
 
-func contextOf(inTransaction bool) string {
+func denialContext(inTransaction bool) string {
 	if inTransaction {
 		return "multi"
 	}
@@ -180,12 +180,12 @@ func deniedInScript(client saga.Local, user *acl.User, d acl.Denial) {
 }
 
 func (s *Session) logDenial(d acl.Denial, context, user string) {
-	if !s.posts.closed.Load() { // else this may not be its loop
-		s.Publish(0)
+	if !s.poster.closed.Load() { // else this may not be its loop
+		s.UpdateInfo(0)
 	}
-	g := &s.Server.Guard
+	g := &s.Server.ACL
 	g.Log.Add(access.Entry{
-		Refusal: access.Refusal{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
-		Count:   1, At: time.Now().UnixMilli(), Client: g.Describe(s),
+		Denial: access.Denial{Reason: d.Reason.String(), Context: context, Object: d.Object, User: user},
+		Count:  1, At: time.Now().UnixMilli(), Client: g.Describe(s),
 	}, s.Server.Limits.Load().LogEntries)
 }

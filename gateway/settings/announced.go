@@ -9,7 +9,7 @@ import (
 )
 
 // Announced returns where clients are to be told that a node with these settings is.
-func Announced(c session.Config) directory.Announced {
+func AnnouncedAddress(c session.Config) directory.Announced {
 	port := func(name string) uint16 {
 		n, _ := strconv.ParseUint(c.Value(name), 10, 16) // it was checked when it was set
 		return uint16(n)

@@ -18,23 +18,23 @@ const (
 type Description struct {
 	Name, Alias string
 	// NoEffect is why nothing obeys it, "" if something does.
-	NoEffect string
+	NoEffectReason string
 	// Fixed tells that the node keeps its usual value, whatever it is started with.
 	Fixed bool
 }
 
 // All describes the parameters that CONFIG GET shows.
 func All() (all []Description) {
-	for i := range table {
-		if p := &table[i]; !p.internal {
-			all = append(all, Description{p.name, p.alias, p.kept, p.kept != "" && p.only != ""})
+	for i := range parameters {
+		if p := &parameters[i]; !p.internal {
+			all = append(all, Description{p.name, p.alias, p.noEffectReason, p.noEffectReason != "" && p.fixedReason != ""})
 		}
 	}
 	return all
 }
 
 // file is what a Store knows of the node's configuration file.
-type file struct {
+type fileState struct {
 	mu     sync.Mutex           // held while it is written
 	values map[*parameter]value // at the start, or when it was written last
 }
@@ -43,11 +43,11 @@ type file struct {
 func (s *Store) Rewrite(write func(changes []conf.Change) error) error {
 	s.file.mu.Lock()
 	defer s.file.mu.Unlock()
-	changes, now := s.since(s.file.values)
+	changes, current := s.changesSince(s.file.values)
 	if err := write(changes); err != nil {
 		return err
 	}
-	s.file.values = now
+	s.file.values = current
 	return nil
 }
 
@@ -55,28 +55,28 @@ func (s *Store) Rewrite(write func(changes []conf.Change) error) error {
 func (s *Store) Changes() []conf.Change {
 	s.file.mu.Lock()
 	defer s.file.mu.Unlock()
-	changes, _ := s.since(s.file.values)
+	changes, _ := s.changesSince(s.file.values)
 	return changes
 }
 
 // since returns how the present values differ from earlier ones, and the present ones.
-func (s *Store) since(was map[*parameter]value) (changes []conf.Change, now map[*parameter]value) {
+func (s *Store) changesSince(previous map[*parameter]value) (changes []conf.Change, current map[*parameter]value) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := range table {
-		if p := &table[i]; !p.internal && s.values[p] != was[p] {
-			changes = append(changes, conf.Change{Name: p.name, Alias: p.alias, Lines: linesOf(p.kind, s.values[p].text)})
+	for i := range parameters {
+		if p := &parameters[i]; !p.internal && s.values[p] != previous[p] {
+			changes = append(changes, conf.Change{Name: p.name, Alias: p.alias, Lines: directiveLines(p.kind, s.values[p].text)})
 		}
 	}
 	return changes, s.values
 }
 
 // linesOf returns a value as lines of arguments, in the form that Redis reads too.
-func linesOf(k kind, text string) [][]string {
+func directiveLines(k kind, text string) [][]string {
 	switch args := strings.Split(text, " "); k.(type) {
 	case outputLimits:
 		return slices.Collect(slices.Chunk(args, 4))
-	case savePoints, percentiles, shutdownWords:
+	case savePoints, percentiles, shutdownFlags:
 		return [][]string{args}
 	}
 	return [][]string{{text}}

@@ -21,13 +21,13 @@ type value struct {
 // kind is what a parameter takes. parse is given the present value, as some texts
 // change only a part of it, and answers with the reason for a refusal.
 type kind interface {
-	parse(now value, text string) (v value, refused string)
+	parse(current value, text string) (v value, reason string)
 }
 
 // toggle is yes or no.
-type toggle struct{}
+type boolean struct{}
 
-func (toggle) parse(_ value, text string) (value, string) {
+func (boolean) parse(_ value, text string) (value, string) {
 	switch strings.ToLower(text) {
 	case "yes":
 		return value{"yes", 1}, ""
@@ -44,9 +44,9 @@ type integer struct {
 }
 
 // share is a number of bytes, or a percentage of maxmemory, which counts as a number below zero.
-type share struct{}
+type bytesOrPercent struct{}
 
-func (share) parse(now value, text string) (value, string) {
+func (bytesOrPercent) parse(current value, text string) (value, string) {
 	digits, ok := strings.CutSuffix(text, "%")
 	if n, is := num.ParseInt([]byte(digits)); ok && is && n >= 0 {
 		if n > 100 {
@@ -60,7 +60,7 @@ func (share) parse(now value, text string) (value, string) {
 	if _, ok := ParseMemory(text); !ok {
 		return value{}, "argument must be a memory or percent value"
 	}
-	return anyBytes.parse(now, text)
+	return anyBytes.parse(current, text)
 }
 
 func (k integer) parse(_ value, text string) (value, string) {
@@ -91,9 +91,9 @@ func (fileMode) parse(_ value, text string) (value, string) {
 }
 
 // choice is one of some words.
-type choice []string
+type enum []string
 
-func (k choice) parse(_ value, text string) (value, string) {
+func (k enum) parse(_ value, text string) (value, string) {
 	word := strings.ToLower(text)
 	at := slices.Index(k, word)
 	if at < 0 {
@@ -103,9 +103,9 @@ func (k choice) parse(_ value, text string) (value, string) {
 }
 
 // words is any text.
-type words struct{}
+type plainText struct{}
 
-func (words) parse(_ value, text string) (value, string) { return value{text: text}, "" }
+func (plainText) parse(_ value, text string) (value, string) { return value{text: text}, "" }
 
 // fileName is the name of a file, without a folder.
 type fileName struct{}
@@ -118,23 +118,23 @@ func (fileName) parse(_ value, text string) (value, string) {
 }
 
 // hostName is the name or the address of a host, of at most so many bytes, or nothing.
-type hostName struct{ most int }
+type hostName struct{ maxLen int }
 
 func (k hostName) parse(_ value, text string) (value, string) {
-	if len(text) > k.most || strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.:") != "" {
-		return value{}, fmt.Sprintf("argument must be a name or an address of at most %d characters", k.most)
+	if len(text) > k.maxLen || strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.:") != "" {
+		return value{}, fmt.Sprintf("argument must be a name or an address of at most %d characters", k.maxLen)
 	}
 	return value{text: text}, ""
 }
 
 // shutdownWords are options of SHUTDOWN, or "default".
-type shutdownWords struct{}
+type shutdownFlags struct{}
 
-func (shutdownWords) parse(_ value, text string) (value, string) {
-	known, given := choice{"default", "save", "nosave", "now", "force"}, strings.Split(strings.ToLower(text), " ")
+func (shutdownFlags) parse(_ value, text string) (value, string) {
+	known, given := enum{"default", "save", "nosave", "now", "force"}, strings.Split(strings.ToLower(text), " ")
 	for _, word := range given {
-		if _, refused := known.parse(value{}, word); refused != "" {
-			return value{}, refused
+		if _, reason := known.parse(value{}, word); reason != "" {
+			return value{}, reason
 		}
 	}
 	if slices.Contains(given, "save") && slices.Contains(given, "nosave") {

@@ -28,7 +28,7 @@ func LogLevel(word string) (level slog.Level, ok bool) {
 }
 
 // LevelWord is loglevel's word for a level.
-func LevelWord(level slog.Level) string {
+func LevelName(level slog.Level) string {
 	word := levels[0].word
 	for _, l := range levels {
 		if l.level <= level {
@@ -38,9 +38,9 @@ func LevelWord(level slog.Level) string {
 	return word
 }
 
-func levelWords() (words choice) {
+func levelNames() (names enum) {
 	for _, l := range levels {
-		words = append(words, l.word)
+		names = append(names, l.word)
 	}
-	return words
+	return names
 }

@@ -29,28 +29,28 @@ var eventTargets = []struct {
 }
 
 // newKeys is the one class that A leaves out and that stands among its members.
-const newKeys = 'n'
+const newKeyLetter = 'n'
 
 // events is notify-keyspace-events.
-type events struct{}
+type keyspaceEvents struct{}
 
-func (events) parse(_ value, text string) (value, string) {
+func (keyspaceEvents) parse(_ value, text string) (value, string) {
 	var set engine.Class
 	for _, letter := range text {
-		class := classOf(letter)
+		class := eventClass(letter)
 		if class == 0 {
 			return value{}, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
 		}
 		set |= class
 	}
-	return value{eventsText(set), int64(set)}, ""
+	return value{formatEvents(set), int64(set)}, ""
 }
 
-func classOf(letter rune) engine.Class {
+func eventClass(letter rune) engine.Class {
 	switch letter {
 	case 'A':
 		return allEvents()
-	case newKeys:
+	case newKeyLetter:
 		return engine.NotifyNew
 	}
 	for _, c := range eventClasses {
@@ -73,7 +73,7 @@ func allEvents() (all engine.Class) {
 	return all
 }
 
-func eventsText(set engine.Class) string {
+func formatEvents(set engine.Class) string {
 	var b strings.Builder
 	if all := allEvents(); set&all == all {
 		b.WriteByte('A')
@@ -84,7 +84,7 @@ func eventsText(set engine.Class) string {
 			}
 		}
 		if set&engine.NotifyNew != 0 {
-			b.WriteRune(newKeys)
+			b.WriteRune(newKeyLetter)
 		}
 	}
 	for _, c := range eventTargets {

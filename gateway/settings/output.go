@@ -20,12 +20,12 @@ var outputClasses = [...]string{
 // for any classes; the others stay.
 type outputLimits struct{}
 
-func (outputLimits) parse(now value, text string) (value, string) {
+func (outputLimits) parse(current value, text string) (value, string) {
 	args := strings.Split(text, " ")
 	if text == "" || len(args)%4 != 0 {
 		return value{}, "Wrong number of arguments in buffer limit configuration."
 	}
-	limits := readOutputLimits(now.text)
+	limits := parseOutputLimits(current.text)
 	for ; len(args) > 0; args = args[4:] {
 		class := outputClass(args[0])
 		if class < 0 {
@@ -39,7 +39,7 @@ func (outputLimits) parse(now value, text string) (value, string) {
 		}
 		limits[class] = session.OutputLimit{Hard: hard, Soft: soft, SoftSeconds: seconds}
 	}
-	return value{text: outputText(limits)}, ""
+	return value{text: formatOutputLimits(limits)}, ""
 }
 
 func outputClass(name string) int {
@@ -55,7 +55,7 @@ func outputClass(name string) int {
 	return -1
 }
 
-func outputText(limits [3]session.OutputLimit) string {
+func formatOutputLimits(limits [3]session.OutputLimit) string {
 	parts := make([]string, len(limits))
 	for class, l := range limits {
 		parts[class] = fmt.Sprintf("%s %d %d %d", outputClasses[class], l.Hard, l.Soft, l.SoftSeconds)
@@ -64,7 +64,7 @@ func outputText(limits [3]session.OutputLimit) string {
 }
 
 // readOutputLimits reads what outputText has written; an empty text is no limits.
-func readOutputLimits(text string) (limits [3]session.OutputLimit) {
+func parseOutputLimits(text string) (limits [3]session.OutputLimit) {
 	args := strings.Fields(text)
 	for class := range limits {
 		if len(args) < 4*(class+1) {

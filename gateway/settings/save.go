@@ -12,50 +12,50 @@ import (
 const DefaultSave = "3600 1 300 100 60 10000"
 
 // Saving is how the keys are saved in a file.
-type Saving struct {
+type Persistence struct {
 	Points     []SavePoint
 	StopWrites bool // stop-writes-on-bgsave-error
 	Log        LogSettings
 	Lineage    string // see SnapshotLineage
-	Last       Saved
+	Last       SaveRecord
 }
 
 // Refuses tells whether writes are to be refused, as they could not be saved.
-func (s *Saving) Refuses() bool { return s.StopWrites && len(s.Points) > 0 && s.Last.Failed }
+func (s *Persistence) RejectsWrites() bool { return s.StopWrites && len(s.Points) > 0 && s.Last.Failed }
 
 // LogSettings are those of the log on the disk of a node with --dir.
 type LogSettings struct {
 	Sync string // appendfsync
 	// Checkpoints replace the log once it has Least bytes, and Growth per cent more than the last ones; Growth 0: only
 	// when they are asked for.
-	Growth, Least int64
+	GrowthPercent, MinBytes int64
 }
 
 // Saved tells of the last time that a node of the cluster has saved all keys.
-type Saved struct {
+type SaveRecord struct {
 	At       int64  // Unix seconds, 0: never
 	Changes  uint64 // the sum of the shards' change counters and the version of the function libraries
 	Sequence int64  // orders the snapshots of the cluster, even if the clocks of its nodes disagree
 	Failed   bool   // it was tried again since, in vain
 }
 
-func (s Saved) String() string {
+func (s SaveRecord) String() string {
 	return fmt.Sprintf("%d %d %d %t", s.At, s.Changes, s.Sequence, s.Failed)
 }
 
 // readSaved reads what String has written.
-func readSaved(text string) (s Saved) {
+func parseSaveRecord(text string) (s SaveRecord) {
 	_, _ = fmt.Sscanf(text, "%d %d %d %t", &s.At, &s.Changes, &s.Sequence, &s.Failed) // nothing: it was never saved
 	return s
 }
 
-func (s *Store) saving() *Saving {
-	points, _ := SavePoints(s.text("save"))
-	return &Saving{
-		Points: points, StopWrites: s.on("stop-writes-on-bgsave-error"),
-		Lineage: s.text(SnapshotLineage), Last: readSaved(s.text(LastSave)),
+func (s *Store) persistence() *Persistence {
+	points, _ := ParseSavePoints(s.text("save"))
+	return &Persistence{
+		Points: points, StopWrites: s.enabled("stop-writes-on-bgsave-error"),
+		Lineage: s.text(SnapshotLineage), Last: parseSaveRecord(s.text(LastSave)),
 		Log: LogSettings{
-			Sync: s.text("appendfsync"), Growth: s.number("auto-aof-rewrite-percentage"), Least: s.number("auto-aof-rewrite-min-size"),
+			Sync: s.text("appendfsync"), GrowthPercent: s.number("auto-aof-rewrite-percentage"), MinBytes: s.number("auto-aof-rewrite-min-size"),
 		},
 	}
 }
@@ -64,7 +64,7 @@ func (s *Store) saving() *Saving {
 type savePoints struct{}
 
 func (savePoints) parse(_ value, text string) (value, string) {
-	if _, ok := SavePoints(text); !ok {
+	if _, ok := ParseSavePoints(text); !ok {
 		return value{}, "Invalid save parameters"
 	}
 	return value{text: text}, ""
@@ -74,18 +74,18 @@ func (savePoints) parse(_ value, text string) (value, string) {
 type SavePoint struct{ Seconds, Changes int64 }
 
 // SavePoints reads a value of save.
-func SavePoints(text string) (points []SavePoint, ok bool) {
+func ParseSavePoints(text string) (points []SavePoint, ok bool) {
 	if text == "" {
 		return nil, true
 	}
-	words := strings.Split(text, " ")
-	if len(words)%2 != 0 {
+	fields := strings.Split(text, " ")
+	if len(fields)%2 != 0 {
 		return nil, false
 	}
-	for ; len(words) > 0; words = words[2:] {
-		seconds, ok := num.ParseInt([]byte(words[0]))
-		changes, okToo := num.ParseInt([]byte(words[1]))
-		if !ok || !okToo || seconds < 1 || changes < 0 {
+	for ; len(fields) > 0; fields = fields[2:] {
+		seconds, ok := num.ParseInt([]byte(fields[0]))
+		changes, okChanges := num.ParseInt([]byte(fields[1]))
+		if !ok || !okChanges || seconds < 1 || changes < 0 {
 			return nil, false
 		}
 		points = append(points, SavePoint{seconds, changes})

@@ -22,7 +22,7 @@ func (h *holder) Apply(n *Snapshot) { h.last, h.times = n, h.times+1 }
 // mostClients is what the machine of these tests can take.
 const mostClients = 3_000_000
 
-func (h *holder) Clients(n int64) int64 { return min(n, mostClients) }
+func (h *holder) ClientCapacity(n int64) int64 { return min(n, mostClients) }
 
 func newStore(t *testing.T, start map[string]string) (*Store, *holder) {
 	t.Helper()
@@ -75,8 +75,8 @@ func TestSetIsAllOrNothing(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	failed := func(name, why string) string {
-		return "ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + why
+	failed := func(name, reason string) string {
+		return "ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + reason
 	}
 	for _, c := range []struct {
 		args []string
@@ -105,7 +105,7 @@ func TestRefusals(t *testing.T) {
 		{[]string{"slowlog-log-slower-than", "-2"}, failed("slowlog-log-slower-than", "argument must be between -1 and 9223372036854775807 inclusive")},
 		{[]string{"maxclients", "4000000"}, failed("maxclients",
 			"The operating system is not able to handle the specified number of clients, try with 3000000")},
-		{[]string{"port", "1"}, failed("port", "Unable to listen on this port: "+fixedPort)},
+		{[]string{"port", "1"}, failed("port", "Unable to listen on this port: "+reasonFixedAddress)},
 		{[]string{"maxmemory", "1gb", "maxmemory-policy", "all"}, failed("maxmemory-policy", "argument(s) must be one of the following: "+
 			"volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction")},
 		{[]string{"maxmemory-eviction-tenacity", "101"}, failed("maxmemory-eviction-tenacity", "argument must be between 0 and 100 inclusive")},
@@ -123,8 +123,8 @@ func TestRefusals(t *testing.T) {
 
 func TestPresentValueIsAlwaysTaken(t *testing.T) {
 	s, _ := newStore(t, map[string]string{"port": "7000"})
-	for i := range table {
-		p := &table[i]
+	for i := range parameters {
+		p := &parameters[i]
 		if p.immutable || p.internal {
 			continue
 		}
@@ -144,9 +144,9 @@ var obeyedElsewhere = map[string]bool{"copies": true, "replace-after": true, "al
 
 // A value that a parameter takes must have an effect, or the table says why not.
 func TestEveryTakenValueHasAnEffectOrAReason(t *testing.T) {
-	for i := range table {
-		p := &table[i]
-		if p.immutable || p.internal || p.only != "" || p.kept != "" || obeyedElsewhere[p.name] {
+	for i := range parameters {
+		p := &parameters[i]
+		if p.immutable || p.internal || p.fixedReason != "" || p.noEffectReason != "" || obeyedElsewhere[p.name] {
 			continue
 		}
 		s, h := newStore(t, nil)
@@ -172,15 +172,15 @@ func TestEveryTakenValueHasAnEffectOrAReason(t *testing.T) {
 
 func otherValues(p *parameter) []string {
 	switch k := p.kind.(type) {
-	case toggle:
-		return []string{map[string]string{"yes": "no", "no": "yes"}[p.start]}
+	case boolean:
+		return []string{map[string]string{"yes": "no", "no": "yes"}[p.defaultValue]}
 	case integer:
 		return []string{fmt.Sprint(max(k.min, 0)), fmt.Sprint(min(k.max, 2000000))}
-	case choice:
+	case enum:
 		return slices.Clone(k)
-	case share:
+	case bytesOrPercent:
 		return []string{"1mb"}
-	case events:
+	case keyspaceEvents:
 		return []string{"KEA"}
 	case savePoints:
 		return []string{"60 1"}
@@ -236,12 +236,12 @@ func TestEventFlags(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "", "KEA": "AKE", "Elg": "glE", "Kg$lshzxetd": "AK", "KEn": "nKE", "AKEm": "AKEm", "ng": "gn", "d": "d",
 	} {
-		v, refused := events{}.parse(value{}, text)
-		if refused != "" || v.text != want {
-			t.Errorf("%q: %q %s, want %q", text, v.text, refused, want)
+		v, reason := keyspaceEvents{}.parse(value{}, text)
+		if reason != "" || v.text != want {
+			t.Errorf("%q: %q %s, want %q", text, v.text, reason, want)
 		}
 	}
-	v, _ := events{}.parse(value{}, "Ex")
+	v, _ := keyspaceEvents{}.parse(value{}, "Ex")
 	if v.n != int64(engine.NotifyKeyevent|engine.NotifyExpired) {
 		t.Errorf("Ex: %b", v.n)
 	}
@@ -286,8 +286,8 @@ func TestDefaultsAreTheEngines(t *testing.T) {
 func TestScopes(t *testing.T) {
 	s, _ := newStore(t, nil)
 	for want, names := range map[scope]string{
-		node:    "bind port aclfile enable-debug-command unixsocket loglevel logfile io-threads dir appendonly cluster-announce-port",
-		cluster: "requirepass protected-mode maxmemory save appendfsync copies notify-keyspace-events sentinel-master-name",
+		scopeNode:    "bind port aclfile enable-debug-command unixsocket loglevel logfile io-threads dir appendonly cluster-announce-port",
+		scopeCluster: "requirepass protected-mode maxmemory save appendfsync copies notify-keyspace-events sentinel-master-name",
 	} {
 		for name := range strings.FieldsSeq(names) {
 			if s.params[name].scope != want {
@@ -295,8 +295,8 @@ func TestScopes(t *testing.T) {
 			}
 		}
 	}
-	for i := range table {
-		if p := &table[i]; s.params[p.name] != p {
+	for i := range parameters {
+		if p := &parameters[i]; s.params[p.name] != p {
 			t.Errorf("%s is in the table twice", p.name)
 		}
 	}

@@ -12,12 +12,12 @@ import (
 
 // Snapshot is the settings as those read them who obey them.
 type Snapshot struct {
-	Limits *session.Limits
-	Engine *engine.Config
-	Level  slog.Level // of loglevel
-	Saving *Saving
-	TLS    certs.Options
-	Users  acl.Stored // the Machine makes Limits.Users of it
+	Limits      *session.Limits
+	Engine      *engine.Config
+	Level       slog.Level // of loglevel
+	Persistence *Persistence
+	TLS         certs.Options
+	Users       acl.Stored // the Machine makes Limits.Users of it
 	// Ineffective lists the settings that have just changed although nothing obeys them. CONFIG SET accepts them for
 	// the sake of existing tools, and its reply cannot carry a warning, so the node logs one.
 	Ineffective []Description
@@ -25,7 +25,7 @@ type Snapshot struct {
 
 func (s *Store) snapshot() *Snapshot {
 	return &Snapshot{
-		Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Saving: s.saving(),
+		Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Persistence: s.persistence(),
 		Users: s.storedUsers(), TLS: s.tlsOptions(s.values),
 	}
 }
@@ -35,7 +35,7 @@ func (s *Store) limits() *session.Limits {
 		Access: session.Access{
 			AllChannels: s.text("acl-pubsub-default") == "allchannels", LogEntries: s.number("acllog-max-len"), MaxFailures: int(s.number("auth-max-failures")),
 		},
-		MaxClients:    int(s.machine.Clients(s.number("maxclients"))),
+		MaxClients:    int(s.node.ClientCapacity(s.number("maxclients"))),
 		MaxBulk:       s.number("proto-max-bulk-len"),
 		MaxQuery:      s.number("client-query-buffer-limit"),
 		MaxMemory:     s.number("maxmemory"),
@@ -43,14 +43,14 @@ func (s *Store) limits() *session.Limits {
 		AuthSeconds:   int(s.number("auth-timeout")),
 		KeepAlive:     int(s.number("tcp-keepalive")),
 		BusyMillis:    s.number("busy-reply-threshold"),
-		ProtectedMode: s.on("protected-mode"),
-		CannotSave:    s.saving().Refuses(),
+		ProtectedMode: s.enabled("protected-mode"),
+		CannotSave:    s.persistence().RejectsWrites(),
 		Replication:   s.replication(),
 		Debug:         session.DebugAccess(s.number("enable-debug-command")),
-		Output:        readOutputLimits(s.text("client-output-buffer-limit")),
+		Output:        parseOutputLimits(s.text("client-output-buffer-limit")),
 		Slow: session.SlowLimits{
 			Micros: s.number("slowlog-log-slower-than"), Entries: s.number("slowlog-max-len"),
-			SpikeMillis: s.number("latency-monitor-threshold"), Tracks: s.on("latency-tracking"),
+			SpikeMillis: s.number("latency-monitor-threshold"), Tracking: s.enabled("latency-tracking"),
 		},
 	}
 }
@@ -70,14 +70,14 @@ const minImpliedClientMemory = 64 << 20
 // clientMemory returns how many bytes all clients' buffers may take, 0: any number. Client memory does not count toward
 // maxmemory, so a node with maxmemory always has a limit for it.
 func (s *Store) clientMemory() int64 {
-	const least = 128 << 10 // with less nobody could speak to the node, as Redis has it
+	const minBytes = 128 << 10 // with less nobody could speak to the node, as Redis has it
 	n := s.number("maxmemory-clients")
 	if n < 0 {
 		n = int64(float64(s.number("maxmemory")) * float64(-n) / 100)
 	}
 	switch maxMemory := s.number("maxmemory"); {
 	case n > 0:
-		return max(n, least)
+		return max(n, minBytes)
 	case maxMemory > 0:
 		return max(maxMemory, minImpliedClientMemory)
 	}
@@ -87,9 +87,9 @@ func (s *Store) clientMemory() int64 {
 // maxReply returns the reply limit in bytes. Unless proto-max-reply-len is set, it is a quarter of maxmemory within
 // fixed bounds, because a growing reply briefly takes up to three times its size.
 func (s *Store) maxReply() int {
-	const least, most = 1 << 20, 1 << 40 // with a lower limit even COMMAND DOCS and CONFIG would fail
+	const minBytes, maxBytes = 1 << 20, 1 << 40 // with a lower limit even COMMAND DOCS and CONFIG would fail
 	if n := s.number("proto-max-reply-len"); n > 0 {
-		return int(min(max(n, least), most))
+		return int(min(max(n, minBytes), maxBytes))
 	}
 	if memory := s.number("maxmemory"); memory > 0 {
 		return int(min(max(memory/4, engine.MinAutoMaxReply), engine.DefaultMaxReply))
@@ -99,8 +99,8 @@ func (s *Store) maxReply() int {
 
 func (s *Store) engine() *engine.Config {
 	policy := keyspace.ParsePolicy(s.text("maxmemory-policy"))
-	lfu, follows := policy.LFU(), s.master() != nil
-	if follows { // the master evicts
+	lfu, importing := policy.LFU(), s.upstream() != nil
+	if importing { // the master evicts
 		policy = keyspace.ParsePolicy("noeviction")
 	}
 	return &engine.Config{
@@ -118,7 +118,7 @@ func (s *Store) engine() *engine.Config {
 		TrackedKeys:      s.number("tracking-table-max-keys"),
 		Notify:           engine.Class(s.number("notify-keyspace-events")),
 		AccessPolicy: keyspace.AccessPolicy{
-			LFU: lfu, NoExpiry: follows,
+			LFU: lfu, NoExpiry: importing,
 			LogFactor: int(s.number("lfu-log-factor")), DecayMinutes: int(s.number("lfu-decay-time")),
 		},
 		Eviction: engine.Eviction{

@@ -16,40 +16,40 @@ import (
 
 // Store is a node's settings. It is safe for concurrent use.
 type Store struct {
-	mu      sync.Mutex
-	params  map[string]*parameter // by name and by alias
-	values  map[*parameter]value
-	names   []string // of params, sorted
-	machine Machine
-	file    file
+	mu     sync.Mutex
+	params map[string]*parameter // by name and by alias
+	values map[*parameter]value
+	names  []string // of params, sorted
+	node   Node
+	file   fileState
 }
 
 // Machine is what settings are for: a node, on a machine that has limits of its own.
-type Machine interface {
+type Node interface {
 	// Apply obeys the settings. It is given the whole at once and after each change,
 	// one call at a time.
 	Apply(*Snapshot)
 	// Clients returns how many clients can be connected at once if n are asked for.
-	Clients(n int64) int64
+	ClientCapacity(n int64) int64
 }
 
 // New returns the settings of a node, with start, which may name any parameter,
 // in place of defaults.
-func New(start map[string]string, m Machine) (*Store, error) {
-	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, machine: m}
-	for i := range table {
-		p := &table[i]
+func New(start map[string]string, m Node) (*Store, error) {
+	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, node: m}
+	for i := range parameters {
+		p := &parameters[i]
 		s.params[p.name] = p
 		if p.alias != "" {
 			s.params[p.alias] = p
 		}
 		text, given := start[p.name]
 		if !given {
-			text = p.start
+			text = p.defaultValue
 		}
-		v, refused := p.kind.parse(value{text: p.start}, text)
-		if refused != "" {
-			return nil, &StartError{p.name, text, refused}
+		v, reason := p.kind.parse(value{text: p.defaultValue}, text)
+		if reason != "" {
+			return nil, &StartError{p.name, text, reason}
 		}
 		s.values[p] = v
 	}
@@ -60,32 +60,32 @@ func New(start map[string]string, m Machine) (*Store, error) {
 }
 
 // About is what a person wants to know of a setting beside its value.
-type About struct {
+type Metadata struct {
 	Default string `json:"default"`
-	OfNode  bool   `json:"of_node"` // each node has its own
+	PerNode bool   `json:"of_node"` // each node has its own
 	Fixed   bool   `json:"fixed"`   // CONFIG SET does not change it
 	Ignored string `json:"ignored"` // why it has no effect, "": it has
 }
 
 // Describe returns all settings by their names, without aliases.
-func Describe() map[string]About {
-	all := map[string]About{}
-	for i := range table {
-		if p := &table[i]; !p.internal {
-			all[p.name] = About{p.start, p.scope == node, p.immutable || p.only != "", p.kept}
+func Describe() map[string]Metadata {
+	all := map[string]Metadata{}
+	for i := range parameters {
+		if p := &parameters[i]; !p.internal {
+			all[p.name] = Metadata{p.defaultValue, p.scope == scopeNode, p.immutable || p.fixedReason != "", p.noEffectReason}
 		}
 	}
 	return all
 }
 
 // Refusal returns why CONFIG SET would refuse a value for a parameter that there is, "" if it would not.
-func Refusal(name, text string) (why string) {
-	for i := range table {
-		if table[i].name == name {
-			_, why = table[i].kind.parse(value{}, text)
+func Validate(name, text string) (reason string) {
+	for i := range parameters {
+		if parameters[i].name == name {
+			_, reason = parameters[i].kind.parse(value{}, text)
 		}
 	}
-	return why
+	return reason
 }
 
 // StartError tells of a start value that cannot be.
@@ -115,7 +115,7 @@ func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
 	add := func(shown, name string) {
 		if p := s.params[name]; p != nil && !p.internal && !seen[shown] {
 			seen[shown] = true
-			found = append(found, session.ConfigPair{Name: shown, Value: s.shown(p)})
+			found = append(found, session.ConfigPair{Name: shown, Value: s.displayValue(p)})
 		}
 	}
 	for _, pattern := range patterns {
@@ -136,7 +136,7 @@ func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
 func (s *Store) Set(pairs [][]byte) reply.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, values, err := s.changed(pairs)
+	_, values, err := s.applyPairs(pairs)
 	if err != "" {
 		return err
 	}
@@ -149,30 +149,30 @@ func (s *Store) apply(values map[*parameter]value) {
 	previous := s.values
 	s.values = values
 	snapshot := s.snapshot()
-	for i := range table {
-		if p := &table[i]; p.kept != "" && values[p] != previous[p] {
-			snapshot.Ineffective = append(snapshot.Ineffective, Description{Name: p.name, NoEffect: p.kept})
+	for i := range parameters {
+		if p := &parameters[i]; p.noEffectReason != "" && values[p] != previous[p] {
+			snapshot.Ineffective = append(snapshot.Ineffective, Description{Name: p.name, NoEffectReason: p.noEffectReason})
 		}
 	}
-	s.machine.Apply(snapshot)
+	s.node.Apply(snapshot)
 }
 
 // Split implements session.Config.
-func (s *Store) Split(pairs [][]byte) (wide []string, own [][]byte, err reply.Error) {
+func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err reply.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	changes, values, err := s.changed(pairs)
+	changes, values, err := s.applyPairs(pairs)
 	if err != "" {
 		return nil, nil, err
 	}
 	for i, p := range changes {
-		if p.scope != cluster {
-			own = append(own, pairs[2*i], pairs[2*i+1])
+		if p.scope != scopeCluster {
+			local = append(local, pairs[2*i], pairs[2*i+1])
 		} else {
-			wide = append(wide, p.name, values[p].text)
+			clusterWide = append(clusterWide, p.name, values[p].text)
 		}
 	}
-	return wide, own, ""
+	return clusterWide, local, ""
 }
 
 // Adopt implements session.Config. What the cluster has set goes before what the node
@@ -185,67 +185,67 @@ func (s *Store) Adopt(pairs []string) error {
 }
 
 func (s *Store) adopt(pairs []string) error {
-	var foreign []error
+	var errs []error
 	values := maps.Clone(s.values)
 	for i := 0; i+1 < len(pairs); i += 2 {
 		p := s.params[pairs[i]]
-		if p == nil || p.scope == node || p.immutable {
-			foreign = append(foreign, fmt.Errorf("%s is no setting of the cluster in this version", oneLine(pairs[i])))
+		if p == nil || p.scope == scopeNode || p.immutable {
+			errs = append(errs, fmt.Errorf("%s is no setting of the cluster in this version", oneLine(pairs[i])))
 			continue
 		}
-		v, refused := p.kind.parse(values[p], pairs[i+1])
-		if refused == "" && p.only != "" && v != values[p] {
-			refused = p.only
+		v, reason := p.kind.parse(values[p], pairs[i+1])
+		if reason == "" && p.fixedReason != "" && v != values[p] {
+			reason = p.fixedReason
 		}
-		if refused != "" {
-			foreign = append(foreign, fmt.Errorf("%s: %s", p.name, refused))
+		if reason != "" {
+			errs = append(errs, fmt.Errorf("%s: %s", p.name, reason))
 			continue
 		}
 		values[p] = v
 	}
-	if n := values[s.params["maxclients"]].n; s.machine.Clients(n) < n {
-		foreign = append(foreign, fmt.Errorf("maxclients: this node can take %d, as its `ulimit -n` is low", s.machine.Clients(n)))
+	if n := values[s.params["maxclients"]].n; s.node.ClientCapacity(n) < n {
+		errs = append(errs, fmt.Errorf("maxclients: this node can take %d, as its `ulimit -n` is low", s.node.ClientCapacity(n)))
 	}
 	if !maps.Equal(values, s.values) {
 		s.apply(values)
 	}
-	return errors.Join(foreign...)
+	return errors.Join(errs...)
 }
 
 // changed returns what the pairs change, in their order, and the values after them.
-func (s *Store) changed(pairs [][]byte) ([]*parameter, map[*parameter]value, reply.Error) {
+func (s *Store) applyPairs(pairs [][]byte) ([]*parameter, map[*parameter]value, reply.Error) {
 	if len(pairs)%2 != 0 {
 		return nil, nil, reply.ErrSyntax
 	}
-	changes, err := s.find(pairs)
+	changes, err := s.lookupSettable(pairs)
 	if err != "" {
 		return nil, nil, err
 	}
 	values := maps.Clone(s.values)
 	for i, p := range changes {
-		v, refused := p.kind.parse(values[p], string(pairs[2*i+1]))
-		if refused == "" && p.only != "" && v != s.values[p] {
-			refused = p.only
+		v, reason := p.kind.parse(values[p], string(pairs[2*i+1]))
+		if reason == "" && p.fixedReason != "" && v != s.values[p] {
+			reason = p.fixedReason
 		}
-		if refused != "" {
-			return nil, nil, failed(strings.ToLower(string(pairs[2*i])), refused)
+		if reason != "" {
+			return nil, nil, errConfigSet(strings.ToLower(string(pairs[2*i])), reason)
 		}
 		values[p] = v
 	}
-	if name, refused := s.conflict(values); refused != "" {
-		return nil, nil, failed(name, refused)
+	if name, reason := s.checkCapacity(values); reason != "" {
+		return nil, nil, errConfigSet(name, reason)
 	}
-	if name, refused := s.validateTLS(changes, values); refused != "" {
-		return nil, nil, failed(name, refused)
+	if name, reason := s.validateTLS(changes, values); reason != "" {
+		return nil, nil, errConfigSet(name, reason)
 	}
 	if p := s.params["requirepass"]; values[p] != s.values[p] {
-		changes, values[s.params[superseded]] = append(changes, s.params[superseded]), value{}
+		changes, values[s.params[requirepassSuperseded]] = append(changes, s.params[requirepassSuperseded]), value{}
 	}
 	return changes, values, ""
 }
 
 // find looks up the names of pairs, and refuses those that cannot be set.
-func (s *Store) find(pairs [][]byte) ([]*parameter, reply.Error) {
+func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
 	var found []*parameter
 	for i := 0; i < len(pairs); i += 2 {
 		name := string(pairs[i])
@@ -254,11 +254,11 @@ func (s *Store) find(pairs [][]byte) ([]*parameter, reply.Error) {
 		case p == nil || p.internal:
 			return nil, reply.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + oneLine(name) + "'")
 		case p.immutable:
-			return nil, failed(name, "can't set immutable config")
+			return nil, errConfigSet(name, "can't set immutable config")
 		case slices.Contains(found, p):
-			return nil, failed(name, "duplicate parameter")
+			return nil, errConfigSet(name, "duplicate parameter")
 		case len(pairs[i+1]) > catalog.MaxSettingValue:
-			return nil, failed(name, fmt.Sprintf("argument must not be longer than %d bytes", catalog.MaxSettingValue))
+			return nil, errConfigSet(name, fmt.Sprintf("argument must not be longer than %d bytes", catalog.MaxSettingValue))
 		}
 		found = append(found, p)
 	}
@@ -267,15 +267,15 @@ func (s *Store) find(pairs [][]byte) ([]*parameter, reply.Error) {
 
 // conflict names a value that does not go together with another, or with the machine,
 // and why.
-func (s *Store) conflict(values map[*parameter]value) (name, refused string) {
+func (s *Store) checkCapacity(values map[*parameter]value) (name, reason string) {
 	clients := s.params["maxclients"]
-	if n := values[clients].n; values[clients] != s.values[clients] && s.machine.Clients(n) < n {
-		return "maxclients", fmt.Sprintf("The operating system is not able to handle the specified number of clients, try with %d", s.machine.Clients(n))
+	if n := values[clients].n; values[clients] != s.values[clients] && s.node.ClientCapacity(n) < n {
+		return "maxclients", fmt.Sprintf("The operating system is not able to handle the specified number of clients, try with %d", s.node.ClientCapacity(n))
 	}
 	return "", ""
 }
 
-func failed(name, reason string) reply.Error {
+func errConfigSet(name, reason string) reply.Error {
 	return reply.Error("ERR CONFIG SET failed (possibly related to argument '" + oneLine(name) + "') - " + reason)
 }
 
@@ -286,4 +286,4 @@ func oneLine(word string) string {
 
 func (s *Store) number(name string) int64 { return s.values[s.params[name]].n }
 func (s *Store) text(name string) string  { return s.values[s.params[name]].text }
-func (s *Store) on(name string) bool      { return s.number(name) != 0 }
+func (s *Store) enabled(name string) bool { return s.number(name) != 0 }

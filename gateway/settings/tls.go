@@ -9,30 +9,30 @@ import (
 	"github.com/troupedb/troupe/gateway/certs"
 )
 
-const noPassphrase = "a key with a passphrase is refused, whatever it says"
+const reasonNoPassphrase = "a key with a passphrase is refused, whatever it says"
 
 // tlsTable is the parameters of TLS for clients. Each node has its own, as it has its own files.
-var tlsTable = []parameter{
-	{name: "tls-port", scope: node, kind: integer{max: 65535}, start: "0", only: fixedPort},
-	{name: "tls-cluster", scope: node, kind: toggle{}, start: "no", only: "ports cannot change while the node runs"},
-	{name: "tls-cert-file", scope: node, kind: words{}},
-	{name: "tls-key-file", scope: node, kind: words{}},
-	{name: "tls-ca-cert-file", scope: node, kind: words{}},
-	{name: "tls-ca-cert-dir", scope: node, kind: words{}},
-	{name: "tls-client-cert-file", scope: node, kind: words{}},
-	{name: "tls-client-key-file", scope: node, kind: words{}},
-	{name: "tls-replication", kind: toggle{}, start: "no"}, // the cluster's, as any node may follow a master
-	{name: "tls-auth-clients", scope: node, kind: choice{"no", "yes", "optional"}, start: "yes"},
-	{name: "tls-protocols", scope: node, kind: words{}},
-	{name: "tls-ciphers", scope: node, kind: words{}},
-	{name: "tls-ciphersuites", scope: node, kind: words{}},
-	{name: "tls-session-caching", scope: node, kind: toggle{}, start: "yes"},
-	{name: "tls-session-cache-timeout", scope: node, kind: anyInt, start: "300"},
-	{name: "tls-session-cache-size", scope: node, kind: anyInt, start: "20480", kept: "clients keep their sessions, as tickets"},
-	{name: "tls-prefer-server-ciphers", scope: node, kind: toggle{}, start: "no", kept: "the node chooses the cipher that is fastest for both"},
-	{name: "tls-dh-params-file", scope: node, kind: words{}, kept: "keys are exchanged by elliptic curves only"},
-	{name: "tls-key-file-pass", scope: node, kind: words{}, kept: noPassphrase},
-	{name: "tls-client-key-file-pass", scope: node, kind: words{}, kept: noPassphrase},
+var tlsParameters = []parameter{
+	{name: "tls-port", scope: scopeNode, kind: integer{max: 65535}, defaultValue: "0", fixedReason: reasonFixedAddress},
+	{name: "tls-cluster", scope: scopeNode, kind: boolean{}, defaultValue: "no", fixedReason: "ports cannot change while the node runs"},
+	{name: "tls-cert-file", scope: scopeNode, kind: plainText{}},
+	{name: "tls-key-file", scope: scopeNode, kind: plainText{}},
+	{name: "tls-ca-cert-file", scope: scopeNode, kind: plainText{}},
+	{name: "tls-ca-cert-dir", scope: scopeNode, kind: plainText{}},
+	{name: "tls-client-cert-file", scope: scopeNode, kind: plainText{}},
+	{name: "tls-client-key-file", scope: scopeNode, kind: plainText{}},
+	{name: "tls-replication", kind: boolean{}, defaultValue: "no"}, // the cluster's, as any node may follow a master
+	{name: "tls-auth-clients", scope: scopeNode, kind: enum{"no", "yes", "optional"}, defaultValue: "yes"},
+	{name: "tls-protocols", scope: scopeNode, kind: plainText{}},
+	{name: "tls-ciphers", scope: scopeNode, kind: plainText{}},
+	{name: "tls-ciphersuites", scope: scopeNode, kind: plainText{}},
+	{name: "tls-session-caching", scope: scopeNode, kind: boolean{}, defaultValue: "yes"},
+	{name: "tls-session-cache-timeout", scope: scopeNode, kind: anyInt, defaultValue: "300"},
+	{name: "tls-session-cache-size", scope: scopeNode, kind: anyInt, defaultValue: "20480", noEffectReason: "clients keep their sessions, as tickets"},
+	{name: "tls-prefer-server-ciphers", scope: scopeNode, kind: boolean{}, defaultValue: "no", noEffectReason: "the node chooses the cipher that is fastest for both"},
+	{name: "tls-dh-params-file", scope: scopeNode, kind: plainText{}, noEffectReason: "keys are exchanged by elliptic curves only"},
+	{name: "tls-key-file-pass", scope: scopeNode, kind: plainText{}, noEffectReason: reasonNoPassphrase},
+	{name: "tls-client-key-file-pass", scope: scopeNode, kind: plainText{}, noEffectReason: reasonNoPassphrase},
 }
 
 func (s *Store) tlsOptions(values map[*parameter]value) certs.Options {
@@ -45,14 +45,14 @@ func (s *Store) tlsOptions(values map[*parameter]value) certs.Options {
 }
 
 // tlsRefusal tries the settings of TLS if the node uses them and one is set. It names the one that cannot be used, and why.
-func (s *Store) validateTLS(changes []*parameter, values map[*parameter]value) (name, refused string) {
-	if !s.on("tls-port") && !s.on("tls-cluster") || !slices.ContainsFunc(changes, func(p *parameter) bool { return strings.HasPrefix(p.name, "tls-") }) {
+func (s *Store) validateTLS(changes []*parameter, values map[*parameter]value) (name, reason string) {
+	if !s.enabled("tls-port") && !s.enabled("tls-cluster") || !slices.ContainsFunc(changes, func(p *parameter) bool { return strings.HasPrefix(p.name, "tls-") }) {
 		return "", ""
 	}
 	o := s.tlsOptions(values)
 	_, err := o.Load()
-	if wrong, ok := errors.AsType[*certs.Error](err); ok {
-		return wrong.Setting, "Unable to update TLS configuration: " + oneLine(wrong.Why)
+	if certErr, ok := errors.AsType[*certs.Error](err); ok {
+		return certErr.Setting, "Unable to update TLS configuration: " + oneLine(certErr.Reason)
 	}
 	return "", ""
 }

@@ -8,19 +8,19 @@ import (
 )
 
 // superseded is the setting for acl.Stored.Superseded: "yes" or "". A change of requirepass empties it.
-const superseded = "requirepass-superseded"
+const requirepassSuperseded = "requirepass-superseded"
 
 // OfUsers returns the settings that keep users, pairs of name and value.
-func OfUsers(s acl.Stored) []string {
+func UserSettings(s acl.Stored) []string {
 	flag := ""
 	if s.Superseded {
 		flag = "yes"
 	}
-	return []string{catalog.UsersSetting, s.Text, "requirepass", s.RequirePass, superseded, flag}
+	return []string{catalog.UsersSetting, s.Text, "requirepass", s.RequirePass, requirepassSuperseded, flag}
 }
 
 func (s *Store) storedUsers() acl.Stored {
-	return acl.Stored{Text: s.text(catalog.UsersSetting), RequirePass: s.text("requirepass"), Superseded: s.text(superseded) != ""}
+	return acl.Stored{Text: s.text(catalog.UsersSetting), RequirePass: s.text("requirepass"), Superseded: s.text(requirepassSuperseded) != ""}
 }
 
 // SwapSettings implements session.SettingsSwapper, for a node that is in no cluster.

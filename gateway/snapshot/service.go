@@ -30,7 +30,7 @@ func New(srv *session.Server, redisVersion string) *Service {
 	x := &Service{srv: srv, redisVersion: redisVersion, sources: map[string]*source{}}
 	x.feed.Now = func() int64 { return time.Now().UnixNano() }
 	x.ctx, x.cancel = context.WithCancel(context.Background())
-	srv.PeerNet.Listen(topic, x.hear)
+	srv.PeerNet.Listen(topic, x.handlePeerMessage)
 	srv.Feed = &x.feed
 	return x
 }

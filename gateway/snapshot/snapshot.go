@@ -19,7 +19,7 @@ import (
 )
 
 // Programs are the commands of this package that span shards.
-var Programs = []saga.Command{{Spec: &snapshotSpec, Run: moment}}
+var Programs = []saga.Command{{Spec: &snapshotSpec, Run: takeCut}}
 
 // ~snapshot <name> is the moment. It replies OK or an error.
 var snapshotSpec = command.Spec{
@@ -27,7 +27,7 @@ var snapshotSpec = command.Spec{
 	Flags: command.ReadOnly | command.Internal, Route: command.RouteBroadcast,
 }
 
-func moment(t *saga.Tx) {
+func takeCut(t *saga.Tx) {
 	everywhere := func(name string, args [][]byte) []saga.Step {
 		steps := make([]saga.Step, t.Shards())
 		for i := range steps {
@@ -68,7 +68,7 @@ func (e UnavailableError) Unwrap() error { return e.Cause }
 
 // Take returns a snapshot of the whole cluster. It starts over if a shard moves or fails over meanwhile.
 func (x *Service) Take(ctx context.Context) (*Snapshot, error) {
-	snap, sources, err := x.retry(ctx, askSnapshot)
+	snap, sources, err := x.retry(ctx, reqSnapshot)
 	if err == nil {
 		sources.Close()
 	}
@@ -77,7 +77,7 @@ func (x *Service) Take(ctx context.Context) (*Snapshot, error) {
 
 // TakeAndFollow is like Take, but also returns the sources of all changes after the moment. The caller must close them.
 func (x *Service) TakeAndFollow(ctx context.Context) (*Snapshot, *Sources, error) {
-	return x.retry(ctx, askStream)
+	return x.retry(ctx, reqStream)
 }
 
 func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
@@ -104,8 +104,8 @@ func (x *Service) retry(ctx context.Context, begin request) (*Snapshot, *Sources
 // attempt makes one attempt at a snapshot.
 func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sources, error) {
 	d := x.srv.Env.Topology.Load()
-	s := &Sources{x: x, name: newName(), topo: d, nodes: append(x.srv.Others(), d.Self)}
-	if begin == askSnapshot { // A node without shards only contributes published messages, and only to the feeds.
+	s := &Sources{x: x, name: newName(), topo: d, nodes: append(x.srv.Peers(), d.Self)}
+	if begin == reqSnapshot { // A node without shards only contributes published messages, and only to the feeds.
 		s.nodes = slices.DeleteFunc(s.nodes, func(n directory.MemberNumber) bool {
 			owns := func(a directory.Assignment) bool { return a.Primary == n }
 			return n != d.Self && !slices.ContainsFunc(d.Assignments, owns)
@@ -120,7 +120,7 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 		err = s.copyAll(ctx, snap)
 	}
 	if err == nil {
-		err = s.readMoment(ctx, snap)
+		err = s.readCutState(ctx, snap)
 	}
 	if err != nil {
 		snap.Close()
@@ -138,19 +138,19 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 // Libraries change through the catalog, not under the shards' locks, so nodes may have seen different versions at the
 // moment. The newest one is correct, because keys in the snapshot may have been written by its functions, and because
 // no write can complete between its arrival and the release of the locks.
-func (s *Sources) readMoment(ctx context.Context, snap *Snapshot) error {
-	responses, err := s.requestAll(ctx, askMoment)
+func (s *Sources) readCutState(ctx context.Context, snap *Snapshot) error {
+	responses, err := s.requestAll(ctx, reqCutState)
 	if err != nil {
 		return err
 	}
 	for _, a := range responses {
-		if len(a) < momentHead {
-			return errQuestion
+		if len(a) < cutStateHeaderSize {
+			return errMalformed
 		}
 		snap.Changes += binary.LittleEndian.Uint64(a)
 		if version := binary.LittleEndian.Uint64(a[8:]); version > snap.LibrariesVersion {
 			snap.LibrariesVersion = version
-			if snap.Libraries, err = rdb.ReadLibraries(a[momentHead:]); err != nil {
+			if snap.Libraries, err = rdb.ReadLibraries(a[cutStateHeaderSize:]); err != nil {
 				return err
 			}
 		}
@@ -162,7 +162,7 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 	into := snap.Keys
 	for {
 		before := into.Size()
-		passed, err := s.copy(ctx, into)
+		passed, err := s.copyNext(ctx, into)
 		if err != nil {
 			return err
 		}
@@ -173,24 +173,24 @@ func (s *Sources) copyAll(ctx context.Context, snap *Snapshot) error {
 			time.Sleep(idleScanDelay)
 		}
 	}
-	if err := session.Do(ctx, s.x.srv, snapshotSpec.Name, []byte(s.name)); err != nil {
+	if err := session.RunProgram(ctx, s.x.srv, snapshotSpec.Name, []byte(s.name)); err != nil {
 		return err
 	}
 	snap.Time = time.Now()
-	_, err := s.copy(ctx, into)
+	_, err := s.copyNext(ctx, into)
 	return err
 }
 
 // copy fetches the next operations of every shard's scan, and reports whether all scans have visited every key.
-func (s *Sources) copy(ctx context.Context, into *dump.Spool) (passed bool, err error) {
-	responses, err := s.requestAll(ctx, askCopy)
+func (s *Sources) copyNext(ctx context.Context, into *dump.Spool) (passed bool, err error) {
+	responses, err := s.requestAll(ctx, reqCopy)
 	if err != nil {
 		return false, err
 	}
 	passed = true
 	for _, a := range responses {
 		if len(a) == 0 {
-			return false, errQuestion
+			return false, errMalformed
 		}
 		if err := eachOps(a[1:], into.Add); err != nil {
 			return false, err

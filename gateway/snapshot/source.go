@@ -20,14 +20,14 @@ const (
 	// maxSources is in how many snapshots and streams a node takes part at once.
 	maxSources = 32
 	// sourceIdle is after what time a source ends that nobody asks any more.
-	sourceIdle = 15 * time.Second
+	sourceIdleTimeout = 15 * time.Second
 	// walkChunk is about how many bytes of a shard are copied at a time, which takes about 100 µs.
 	scanChunk = 64 << 10
 )
 
 var (
-	errEnded   = errors.New("its node has ended it")
-	errSources = fmt.Errorf("a cluster serves at most %d replicas and snapshots at once", maxSources)
+	errClosed         = errors.New("its node has ended it")
+	errTooManySources = fmt.Errorf("a cluster serves at most %d replicas and snapshots at once", maxSources)
 )
 
 // source is a node's part in a snapshot, and in the stream that follows it.
@@ -40,14 +40,14 @@ type source struct {
 	mu     sync.Mutex // is held while a question is answered
 	scans  []*shardScan
 	unsent []byte // of the last answer
-	ended  bool
+	closed bool
 }
 
 // walk copies one shard. Its fields belong to the owner of the shard's mailbox.
 type shardScan struct {
-	shard *shard.Handle
-	going *engine.SnapshotScan // nil after the moment
-	rest  []byte               // the last operations, as of the moment
+	shard    *shard.Handle
+	active   *engine.SnapshotScan // nil after the moment
+	finalOps []byte               // the last operations, as of the moment
 	// changes and functions are the shard's change counter and the node's libraries at the moment.
 	changes   uint64
 	functions *script.Functions
@@ -55,7 +55,7 @@ type shardScan struct {
 
 func (x *Service) startSource(name string, streams bool) error {
 	ctx, cancel := context.WithCancel(x.ctx)
-	s := &source{x: x, cancel: cancel, idle: time.AfterFunc(sourceIdle, cancel)}
+	s := &source{x: x, cancel: cancel, idle: time.AfterFunc(sourceIdleTimeout, cancel)}
 	if streams {
 		s.reader = sync.OnceValue(x.feed.NewReader)
 	}
@@ -65,18 +65,18 @@ func (x *Service) startSource(name string, streams bool) error {
 	x.sources[name] = s
 	crowded := len(x.sources) > maxSources
 	x.mu.Unlock()
-	if !x.spawn(func() { <-ctx.Done(); s.end(name) }) {
-		return errEnded
+	if !x.spawn(func() { <-ctx.Done(); s.close(name) }) {
+		return errClosed
 	}
 	if crowded {
 		cancel()
-		return errSources
+		return errTooManySources
 	}
 	for _, h := range x.srv.Env.Shards {
 		h.Call(func(e *engine.Engine) {
 			if !e.Closed() {
-				w := &shardScan{shard: h, going: engine.NewSnapshotScan(e)}
-				w.going.SnapshotID, w.going.OnSnapshotPoint = name, func() bool { return s.reached(w, e) }
+				w := &shardScan{shard: h, active: engine.NewSnapshotScan(e)}
+				w.active.SnapshotID, w.active.OnSnapshotPoint = name, func() bool { return s.finishScan(w, e) }
 				s.scans = append(s.scans, w)
 			}
 		})
@@ -85,11 +85,11 @@ func (x *Service) startSource(name string, streams bool) error {
 }
 
 // reached ends a walk and begins the shard's feed. It runs on the shard, while one saga has locked all keys of the cluster.
-func (s *source) reached(w *shardScan, e *engine.Engine) (exact bool) {
-	exact = !w.going.Invalidated() && w.going.Finish(func(ops []byte) { w.rest = append(w.rest, ops...) })
-	w.going.End()
+func (s *source) finishScan(w *shardScan, e *engine.Engine) (exact bool) {
+	exact = !w.active.Invalidated() && w.active.Finish(func(ops []byte) { w.finalOps = append(w.finalOps, ops...) })
+	w.active.End()
 	w.changes, w.functions = e.Changes, s.x.srv.Env.Scripts.Functions()
-	if w.going = nil; exact && s.reader != nil {
+	if w.active = nil; exact && s.reader != nil {
 		s.reader()
 		e.BeginFeed(&s.x.feed, w.shard.Index, func(plain []engine.Handler) []engine.Handler {
 			return propagate.Handlers(s.x.srv.Table, plain)
@@ -99,50 +99,50 @@ func (s *source) reached(w *shardScan, e *engine.Engine) (exact bool) {
 }
 
 // answer returns the next piece for a question.
-func (s *source) answer(what request) []byte {
+func (s *source) handleRequest(req request) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.idle.Reset(sourceIdle)
+	s.idle.Reset(sourceIdleTimeout)
 	var err error
 	switch {
-	case s.ended:
-		err = errEnded
-	case what == askCopy:
-		s.unsent, err = s.copy()
-	case what == askMoment:
-		s.unsent = s.appendMoment(nil)
-	case what == askFeed && s.reader != nil:
+	case s.closed:
+		err = errClosed
+	case req == reqCopy:
+		s.unsent, err = s.nextOps()
+	case req == reqCutState:
+		s.unsent = s.appendCutState(nil)
+	case req == reqFeed && s.reader != nil:
 		s.unsent, err = s.reader().Drain()
-	case what == askEnd:
+	case req == reqEnd:
 		s.unsent = nil
 		s.cancel()
-	case what != askMore:
-		err = errQuestion
+	case req != reqMore:
+		err = errMalformed
 	}
 	if err != nil {
-		return failure(err)
+		return failureChunk(err)
 	}
-	n := min(len(s.unsent), maxPiece)
-	piece := append([]byte{pieceMore}, s.unsent[:n]...)
+	n := min(len(s.unsent), maxChunk)
+	chunk := append([]byte{chunkMore}, s.unsent[:n]...)
 	if s.unsent = s.unsent[n:]; len(s.unsent) == 0 {
-		piece[0], s.unsent = pieceLast, nil
+		chunk[0], s.unsent = chunkLast, nil
 	}
-	return piece
+	return chunk
 }
 
 // copy answers askCopy.
-func (s *source) copy() (response []byte, err error) {
+func (s *source) nextOps() (response []byte, err error) {
 	response = []byte{1}
 	for _, w := range s.scans {
 		var ops []byte
 		w.shard.Call(func(*engine.Engine) {
 			switch {
-			case w.going == nil:
-				ops, w.rest = w.rest, nil
-			case w.going.Invalidated():
+			case w.active == nil:
+				ops, w.finalOps = w.finalOps, nil
+			case w.active.Invalidated():
 				err = shard.ErrGone
 			default:
-				if ops, _ = w.going.Next(scanChunk, false); w.going.Remaining() > 0 {
+				if ops, _ = w.active.Next(scanChunk, false); w.active.Remaining() > 0 {
 					response[0] = 0
 				}
 			}
@@ -153,11 +153,11 @@ func (s *source) copy() (response []byte, err error) {
 }
 
 // momentHead is the length of the two numbers with which the answer to askMoment begins.
-const momentHead = 16
+const cutStateHeaderSize = 16
 
 // appendMoment appends the answer to askMoment: the sum of the shards' change counters and the version of the newest
 // function libraries that a shard saw at the moment, 8 bytes each and little endian, followed by those libraries.
-func (s *source) appendMoment(dst []byte) []byte {
+func (s *source) appendCutState(dst []byte) []byte {
 	changes, newest := uint64(0), &script.Functions{}
 	for _, w := range s.scans {
 		w.shard.Call(func(*engine.Engine) {
@@ -171,7 +171,7 @@ func (s *source) appendMoment(dst []byte) []byte {
 }
 
 // opsHead is what stands before operations: their shard (2 bytes) and their length (8), little endian.
-const opsHead = 10
+const opsHeaderSize = 10
 
 func appendOps(dst []byte, index int, ops []byte) []byte {
 	if len(ops) == 0 {
@@ -184,11 +184,11 @@ func appendOps(dst []byte, index int, ops []byte) []byte {
 // eachOps reads what appendOps has written.
 func eachOps(b []byte, f func(index int, ops []byte) error) error {
 	for len(b) > 0 {
-		if len(b) < opsHead || binary.LittleEndian.Uint64(b[2:]) > uint64(len(b)-opsHead) {
-			return errQuestion
+		if len(b) < opsHeaderSize || binary.LittleEndian.Uint64(b[2:]) > uint64(len(b)-opsHeaderSize) {
+			return errMalformed
 		}
-		end := opsHead + binary.LittleEndian.Uint64(b[2:])
-		if err := f(int(binary.LittleEndian.Uint16(b)), b[opsHead:end]); err != nil {
+		end := opsHeaderSize + binary.LittleEndian.Uint64(b[2:])
+		if err := f(int(binary.LittleEndian.Uint16(b)), b[opsHeaderSize:end]); err != nil {
 			return err
 		}
 		b = b[end:]
@@ -197,15 +197,15 @@ func eachOps(b []byte, f func(index int, ops []byte) error) error {
 }
 
 // end ends the walks, and the shards' feeds unless another source reads them.
-func (s *source) end(name string) {
+func (s *source) close(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ended = true
+	s.closed = true
 	s.idle.Stop()
 	for _, w := range s.scans {
 		w.shard.Call(func(*engine.Engine) {
-			if w.going != nil {
-				w.going.End()
+			if w.active != nil {
+				w.active.End()
 			}
 		})
 	}

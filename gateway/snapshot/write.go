@@ -62,7 +62,7 @@ type WriteOptions struct {
 func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) (keys int, err error) {
 	w := dump.NewWriter(out, s.x.redisVersion, s.x.srv.Config.Value("rdbcompression") == "yes")
 	if o.Progress != nil {
-		w.Rest = func() { o.Progress(w.Keys()) }
+		w.AfterChunk = func() { o.Progress(w.Keys()) }
 	}
 	w.Lineage(o.Lineage)
 	w.Libraries(s.Libraries)
@@ -77,7 +77,7 @@ func (s *Snapshot) WriteRDB(ctx context.Context, out io.Writer, o WriteOptions) 
 // eachShard calls f with the keys of each shard in turn, until f fails. The keys are valid during the call.
 func (s *Snapshot) eachShard(ctx context.Context, f func(*keyspace.Keyspace) error) (err error) {
 	for i := 0; s.Keys != nil && i < len(s.x.srv.Env.Shards) && err == nil; i++ {
-		err = s.Keys.With(ctx, i, func(ks *keyspace.Keyspace) error {
+		err = s.Keys.WithShard(ctx, i, func(ks *keyspace.Keyspace) error {
 			transit, size := &s.x.srv.Env.Memory.Transit, ks.Arena.Footprint()
 			transit.Add(size)
 			defer transit.Add(-size)

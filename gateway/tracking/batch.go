@@ -12,45 +12,45 @@ import (
 
 // A batch is told after batchPatience at the latest. Sagas have none while maxBatched keys are in batches.
 const (
-	batchTimeout = 20 * time.Millisecond
-	maxBatched   = 1024
+	batchTimeout   = 20 * time.Millisecond
+	maxBatchedKeys = 1024
 )
 
 // batches collect the changes of the sagas that this node coordinates. They come from several nodes, and Redis tells those of one
 // command in its order, and in one message to who follows prefixes.
 type batches struct {
-	tracked atomic.Bool // the node has clients that keep copies
-	flush   func(changes, wide []engine.Invalidation)
+	active atomic.Bool // the node has clients that keep copies
+	flush  func(changes, broadcast []engine.Invalidation)
 
-	mu   sync.Mutex
-	of   map[string]place // by key
-	some atomic.Bool      // of is not empty
+	mu       sync.Mutex
+	byKey    map[string]batchPosition // by key
+	nonEmpty atomic.Bool              // of is not empty
 }
 
 // batch is the changes of one saga's keys, whoever has made them.
 type batch struct {
 	keys    []string
-	changes []placed
+	changes []batchedChange
 }
 
 // place is where a key stands in a batch.
-type place struct {
+type batchPosition struct {
 	batch *batch
-	at    int
+	index int
 }
 
 // placed is a change, the index of its key, and whether it is for clients that follow prefixes or for its readers.
-type placed struct {
+type batchedChange struct {
 	engine.Invalidation
-	at   int
-	wide bool
+	index     int
+	broadcast bool
 }
 
 // Tracked implements session.Copies.
-func (s *batches) Tracked() bool { return s.tracked.Load() }
+func (s *batches) Active() bool { return s.active.Load() }
 
 // Batch implements session.Copies.
-func (s *batches) Batch(keys []string) (tell func()) {
+func (s *batches) Batch(keys []string) (flush func()) {
 	b := s.open(keys)
 	if b == nil {
 		return nil
@@ -67,32 +67,32 @@ func (s *batches) Batch(keys []string) (tell func()) {
 func (s *batches) open(keys []string) *batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.of)+len(keys) > maxBatched {
+	if len(s.byKey)+len(keys) > maxBatchedKeys {
 		return nil
 	}
-	if s.of == nil {
-		s.of = map[string]place{}
+	if s.byKey == nil {
+		s.byKey = map[string]batchPosition{}
 	}
 	b := &batch{}
 	for _, key := range keys {
-		if _, taken := s.of[key]; !taken {
-			s.of[key], b.keys = place{b, len(b.keys)}, append(b.keys, key)
+		if _, taken := s.byKey[key]; !taken {
+			s.byKey[key], b.keys = batchPosition{b, len(b.keys)}, append(b.keys, key)
 		}
 	}
-	s.some.Store(len(s.of) > 0)
+	s.nonEmpty.Store(len(s.byKey) > 0)
 	return b
 }
 
 // keep takes the changes of keys that are in batches, and returns the others.
-func (s *batches) keep(changes []engine.Invalidation, wide bool) (others []engine.Invalidation) {
-	if !s.some.Load() {
+func (s *batches) absorb(changes []engine.Invalidation, broadcast bool) (others []engine.Invalidation) {
+	if !s.nonEmpty.Load() {
 		return changes
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range changes {
-		if p, ok := s.of[string(c.Key)]; ok && len(p.batch.changes) < 2*maxBatched {
-			p.batch.changes = append(p.batch.changes, placed{c, p.at, wide})
+		if p, ok := s.byKey[string(c.Key)]; ok && len(p.batch.changes) < 2*maxBatchedKeys {
+			p.batch.changes = append(p.batch.changes, batchedChange{c, p.index, broadcast})
 		} else {
 			others = append(others, c)
 		}
@@ -101,20 +101,20 @@ func (s *batches) keep(changes []engine.Invalidation, wide bool) (others []engin
 }
 
 // close ends a batch and returns its changes in the order of its keys.
-func (s *batches) close(b *batch) (changes, wide []engine.Invalidation) {
+func (s *batches) close(b *batch) (changes, broadcast []engine.Invalidation) {
 	s.mu.Lock()
 	for _, key := range b.keys {
-		delete(s.of, key)
+		delete(s.byKey, key)
 	}
-	s.some.Store(len(s.of) > 0)
+	s.nonEmpty.Store(len(s.byKey) > 0)
 	s.mu.Unlock()
-	slices.SortStableFunc(b.changes, func(a, b placed) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(b.changes, func(a, b batchedChange) int { return cmp.Compare(a.index, b.index) })
 	for _, c := range b.changes {
-		if c.wide {
-			wide = append(wide, c.Invalidation)
+		if c.broadcast {
+			broadcast = append(broadcast, c.Invalidation)
 		} else {
 			changes = append(changes, c.Invalidation)
 		}
 	}
-	return changes, wide
+	return changes, broadcast
 }

@@ -15,10 +15,10 @@ import (
 
 // Commands are those subcommands of CLIENT that are about copies of keys.
 var Commands = []session.Command{
-	{Spec: &CachingSpec, Run: caching},
-	{Spec: &GetredirSpec, Run: getredir},
-	{Spec: &TrackingSpec, Run: track, Here: clientHere},
-	{Spec: &TrackingInfoSpec, Run: info},
+	{Spec: &CachingSpec, Run: clientCaching},
+	{Spec: &GetredirSpec, Run: clientGetredir},
+	{Spec: &TrackingSpec, Run: clientTracking, ForPeer: redirectExistsForPeer},
+	{Spec: &TrackingInfoSpec, Run: clientTrackingInfo},
 }
 
 // Row is CLIENT TRACKING.
@@ -110,32 +110,32 @@ const (
 )
 
 // of returns the tracker of a session's node.
-func of(s *session.Session) *Tracker { return s.Server.Copies.(*Tracker) }
+func trackerOf(s *session.Session) *Tracker { return s.Server.Tracker.(*Tracker) }
 
-func track(s *session.Session, r *session.LocalCall) {
+func clientTracking(s *session.Session, r *session.LocalCall) {
 	mode := &session.Tracking{Broken: &atomic.Bool{}}
-	if err := parse(r.Args[3:], mode); err != "" {
+	if err := parseOptions(r.Args[3:], mode); err != "" {
 		r.Out.Error(err)
 		return
 	}
 	if to := mode.Redirect; to != 0 && r.Tx == nil && nodeOf(to) != s.Server.Env.Topology.Load().Self {
-		r.AskNodes(s, slices.DeleteFunc(s.Server.Others(), func(n directory.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
-			func(r *session.LocalCall, a session.Answers) {
-				if silent := s.Server.Silent(a); silent != "" {
-					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + silent + ": its clients are not known"))
+		r.QueryNodes(s, slices.DeleteFunc(s.Server.Peers(), func(n directory.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
+			func(r *session.LocalCall, a session.PeerReplies) {
+				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive + ": its clients are not known"))
 					return
 				}
-				begin(s, r, mode, a.Sum() > 0)
+				applyTracking(s, r, mode, a.Sum() > 0)
 			})
 		return
 	}
-	begin(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Topology.Load().Self)
+	applyTracking(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Topology.Load().Self)
 }
 
 // clientHere tells another node whether the client is there that the command redirects to.
-func clientHere(srv *session.Server, args [][]byte, w *reply.Writer) {
+func redirectExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	var mode session.Tracking
-	if len(args) > 3 && parse(args[3:], &mode) == "" && srv.ClientByID(mode.Redirect) != nil {
+	if len(args) > 3 && parseOptions(args[3:], &mode) == "" && srv.ClientByID(mode.Redirect) != nil {
 		w.Int(1)
 		return
 	}
@@ -143,7 +143,7 @@ func clientHere(srv *session.Server, args [][]byte, w *reply.Writer) {
 }
 
 // parse reads options into mode.
-func parse(args [][]byte, mode *session.Tracking) reply.Error {
+func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 	for i := 0; i < len(args); i++ {
 		more := i+1 < len(args)
 		switch word := args[i]; {
@@ -177,14 +177,14 @@ func parse(args [][]byte, mode *session.Tracking) reply.Error {
 }
 
 // begin obeys the command. found tells that the client is on another node that is to be told in place of this one.
-func begin(s *session.Session, r *session.LocalCall, mode *session.Tracking, found bool) {
+func applyTracking(s *session.Session, r *session.LocalCall, mode *session.Tracking, targetOnPeer bool) {
 	on := engine.IsKeyword(r.Args[2], "ON")
 	switch {
-	case mode.Redirect != 0 && !found && s.Server.ClientByID(mode.Redirect) == nil:
+	case mode.Redirect != 0 && !targetOnPeer && s.Server.ClientByID(mode.Redirect) == nil:
 		r.Out.Error(errNoClient)
 		return
 	case on:
-		if err := suits(s.Tracking, mode); err != "" {
+		if err := validateMode(s.Tracking, mode); err != "" {
 			r.Out.Error(err)
 			return
 		}
@@ -192,10 +192,10 @@ func begin(s *session.Session, r *session.LocalCall, mode *session.Tracking, fou
 		r.Out.Error(reply.ErrSyntax)
 		return
 	}
-	t, was := of(s), s.Tracking
+	t, prev := trackerOf(s), s.Tracking
 	if !on {
-		if s.Caching = false; was != nil {
-			t.Leave(s)
+		if s.Caching = false; prev != nil {
+			t.RemoveSession(s)
 		}
 		r.Out.OK()
 		return
@@ -203,23 +203,23 @@ func begin(s *session.Session, r *session.LocalCall, mode *session.Tracking, fou
 	if mode.Broadcast && len(mode.Prefixes) == 0 {
 		mode.Prefixes = []string{""}
 	}
-	if was != nil {
-		mode.Prefixes = append(mode.Prefixes, was.Prefixes...)
+	if prev != nil {
+		mode.Prefixes = append(mode.Prefixes, prev.Prefixes...)
 	}
 	slices.Sort(mode.Prefixes)
 	mode.Prefixes = slices.Compact(mode.Prefixes)
-	switch t.follow(s, mode); {
+	switch t.setMode(s, mode); {
 	case !mode.Broadcast:
 		r.Out.OK()
 		return
 	case r.Tx != nil: // others learn of it a moment later
-		t.refollow(func() {})
-		t.spread()
+		t.updateTrackAll(func() {})
+		t.syncPeers()
 		r.Out.OK()
 		return
 	}
-	r.Later(s, func(done func(any)) {
-		t.refollow(func() { t.await(func() { done(nil) }) })
+	r.Async(s, func(done func(any)) {
+		t.updateTrackAll(func() { t.awaitPeers(func() { done(nil) }) })
 	}, func(r *session.LocalCall, _ any) { r.Out.OK() })
 }
 
@@ -243,44 +243,44 @@ func prefixBytes(mode *session.Tracking) (n int) {
 }
 
 // suits tells why a client cannot go from one mode, nil: none, to another.
-func suits(was, mode *session.Tracking) reply.Error {
+func validateMode(prev, mode *session.Tracking) reply.Error {
 	switch {
 	case !mode.Broadcast && len(mode.Prefixes) > 0:
 		return errPrefix
-	case len(mode.Prefixes) > maxPrefixes || was != nil && len(was.Prefixes)+len(mode.Prefixes) > maxPrefixes:
+	case len(mode.Prefixes) > maxPrefixes || prev != nil && len(prev.Prefixes)+len(mode.Prefixes) > maxPrefixes:
 		return errManyPrefixes
-	case prefixBytes(was)+prefixBytes(mode) > maxPrefixBytes:
+	case prefixBytes(prev)+prefixBytes(mode) > maxPrefixBytes:
 		return errLongPrefixes
-	case was != nil && was.Broadcast != mode.Broadcast:
+	case prev != nil && prev.Broadcast != mode.Broadcast:
 		return errSwitchBcast
 	case mode.Broadcast && (mode.OptIn || mode.OptOut):
 		return errBcastOpt
 	case mode.OptIn && mode.OptOut:
 		return errBothOpt
-	case was != nil && (mode.OptIn && was.OptOut || mode.OptOut && was.OptIn):
+	case prev != nil && (mode.OptIn && prev.OptOut || mode.OptOut && prev.OptIn):
 		return errSwitchOpt
 	}
-	if was != nil {
+	if prev != nil {
 		for _, p := range mode.Prefixes {
-			if other, ok := was.Overlap(p); ok {
-				return overlap(p, "an existing", other)
+			if other, ok := prev.Overlap(p); ok {
+				return errPrefixOverlap(p, "an existing", other)
 			}
 		}
 	}
 	for i, p := range mode.Prefixes {
 		if other, ok := (&session.Tracking{Prefixes: mode.Prefixes[i+1:]}).Overlap(p); ok {
-			return overlap(p, "another provided", other)
+			return errPrefixOverlap(p, "another provided", other)
 		}
 	}
 	return ""
 }
 
-func overlap(prefix, which, other string) reply.Error {
+func errPrefixOverlap(prefix, which, other string) reply.Error {
 	text := "ERR Prefix '" + prefix + "' overlaps with " + which + " prefix '" + other + "'. Prefixes for a single client must not overlap."
 	return reply.Error(strings.NewReplacer("\r", " ", "\n", " ").Replace(text))
 }
 
-func caching(s *session.Session, r *session.LocalCall) {
+func clientCaching(s *session.Session, r *session.LocalCall) {
 	t := s.Tracking
 	yes := engine.IsKeyword(r.Args[2], "YES")
 	switch {
@@ -298,17 +298,17 @@ func caching(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-func getredir(s *session.Session, r *session.LocalCall) { r.Out.Int(Redirect(s.Tracking)) }
+func clientGetredir(s *session.Session, r *session.LocalCall) { r.Out.Int(RedirectID(s.Tracking)) }
 
 // Redirect returns the client that is told in place of another one: 0 none, -1 if that keeps no copies.
-func Redirect(t *session.Tracking) int64 {
+func RedirectID(t *session.Tracking) int64 {
 	if t == nil {
 		return -1
 	}
 	return int64(t.Redirect)
 }
 
-func info(s *session.Session, r *session.LocalCall) {
+func clientTrackingInfo(s *session.Session, r *session.LocalCall) {
 	t := s.Tracking
 	flags := []string{"off"}
 	if t != nil {
@@ -332,7 +332,7 @@ func info(s *session.Session, r *session.LocalCall) {
 		r.Out.BulkString(f)
 	}
 	r.Out.BulkString("redirect")
-	r.Out.Int(Redirect(t))
+	r.Out.Int(RedirectID(t))
 	r.Out.BulkString("prefixes")
 	if t == nil {
 		r.Out.Array(0)

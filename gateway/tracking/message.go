@@ -11,54 +11,54 @@ import (
 )
 
 // topicCopies is the topic of what nodes tell each other. Each message is a list of records.
-const topicCopies peer.Topic = 'C'
+const topicTracking peer.Topic = 'C'
 
 // The records.
 const (
-	recordForget     byte = iota + 1 // all clients are to forget all copies
-	recordChange                     // a key, its readers, and who has changed it
-	recordWide                       // the same, also for those that follow prefixes
-	recordRedirected                 // a client, and the keys of which others have copies
-	recordPrefixes                   // all that the sender's clients follow
+	recordInvalidateAll   byte = iota + 1 // all clients are to forget all copies
+	recordChange                          // a key, its readers, and who has changed it
+	recordBroadcastChange                 // the same, also for those that follow prefixes
+	recordRedirected                      // a client, and the keys of which others have copies
+	recordPrefixes                        // all that the sender's clients follow
 )
 
 // The first byte of an answer. In that to a message that was taken there follow the ids of clients that are gone.
 const (
-	answerTaken byte = iota + 1
-	answerAgain      // later
+	statusAccepted byte = iota + 1
+	statusRetry         // later
 )
 
 var errMalformed = errors.New("malformed message about clients' copies")
 
 // message is what was received.
 type message struct {
-	forget     bool
-	changes    []engine.Invalidation
-	wide       []engine.Invalidation // for clients that follow prefixes
-	redirected []redirected
-	follows    bool // the sender has told its prefixes
-	prefixes   []string
+	invalidateAll bool
+	changes       []engine.Invalidation
+	broadcast     []engine.Invalidation // for clients that follow prefixes
+	redirected    []redirectedKeys
+	hasPrefixes   bool // the sender has told its prefixes
+	prefixes      []string
 }
 
 // redirected are keys of which a client's copies are out of date, for another one that it has named.
-type redirected struct {
+type redirectedKeys struct {
 	to   uint64
 	keys []string // nil: all
 }
 
 func nodeOf(client uint64) directory.MemberNumber { return session.NodeOfClient(int64(client)) }
 
-func appendText[T string | []byte](b []byte, text T) []byte {
+func appendString[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
 // appendChange appends a change with those of its readers that are connected to a node, n in number.
-func appendChange(b []byte, c *engine.Invalidation, wide bool, to directory.MemberNumber, n int) []byte {
+func appendChange(b []byte, c *engine.Invalidation, broadcast bool, to directory.MemberNumber, n int) []byte {
 	kind := recordChange
-	if wide {
-		kind = recordWide
+	if broadcast {
+		kind = recordBroadcastChange
 	}
-	b = appendText(binary.AppendUvarint(append(b, kind), c.Writer), c.Key)
+	b = appendString(binary.AppendUvarint(append(b, kind), c.Writer), c.Key)
 	b = binary.AppendUvarint(b, uint64(n))
 	for _, id := range c.Readers {
 		if nodeOf(id) == to {
@@ -70,30 +70,30 @@ func appendChange(b []byte, c *engine.Invalidation, wide bool, to directory.Memb
 
 // appendRedirected appends keys for a client; all, if there are none.
 func appendRedirected(b []byte, to uint64, keys []string) []byte {
-	return appendTexts(binary.AppendUvarint(append(b, recordRedirected), to), keys)
+	return appendStrings(binary.AppendUvarint(append(b, recordRedirected), to), keys)
 }
 
 func appendPrefixes(b []byte, prefixes []string) []byte {
-	return appendTexts(append(b, recordPrefixes), prefixes)
+	return appendStrings(append(b, recordPrefixes), prefixes)
 }
 
-func appendTexts(b []byte, list []string) []byte {
+func appendStrings(b []byte, list []string) []byte {
 	b = binary.AppendUvarint(b, uint64(len(list)))
 	for _, text := range list {
-		b = appendText(b, text)
+		b = appendString(b, text)
 	}
 	return b
 }
 
 // reader reads numbers and texts. After an error it returns zeros.
 type reader struct {
-	b   []byte
-	bad bool
+	b      []byte
+	failed bool
 }
 
-func (r *reader) uint() uint64 {
+func (r *reader) readUint() uint64 {
 	v, n := binary.Uvarint(r.b)
-	if r.bad = r.bad || n <= 0; r.bad {
+	if r.failed = r.failed || n <= 0; r.failed {
 		return 0
 	}
 	r.b = r.b[n:]
@@ -101,65 +101,65 @@ func (r *reader) uint() uint64 {
 }
 
 // count reads the number of what follows, of at least a byte each.
-func (r *reader) count() int {
-	n := r.uint()
-	if r.bad = r.bad || n > uint64(len(r.b)); r.bad {
+func (r *reader) readCount() int {
+	n := r.readUint()
+	if r.failed = r.failed || n > uint64(len(r.b)); r.failed {
 		return 0
 	}
 	return int(n)
 }
 
-func (r *reader) text() string {
-	n := r.count()
+func (r *reader) readString() string {
+	n := r.readCount()
 	text := string(r.b[:n])
 	r.b = r.b[n:]
 	return text
 }
 
-func (r *reader) texts() (list []string) {
-	for range r.count() {
-		list = append(list, r.text())
+func (r *reader) readStrings() (list []string) {
+	for range r.readCount() {
+		list = append(list, r.readString())
 	}
 	return list
 }
 
 func (m *message) parse(b []byte) error {
 	in := reader{b: b}
-	for len(in.b) > 0 && !in.bad {
+	for len(in.b) > 0 && !in.failed {
 		kind := in.b[0]
 		in.b = in.b[1:]
 		switch kind {
-		case recordForget:
-			m.forget = true
-		case recordChange, recordWide:
-			c := engine.Invalidation{Writer: in.uint(), Key: []byte(in.text())}
-			for range in.count() {
-				c.Readers = append(c.Readers, in.uint())
+		case recordInvalidateAll:
+			m.invalidateAll = true
+		case recordChange, recordBroadcastChange:
+			c := engine.Invalidation{Writer: in.readUint(), Key: []byte(in.readString())}
+			for range in.readCount() {
+				c.Readers = append(c.Readers, in.readUint())
 			}
-			if m.changes = append(m.changes, c); kind == recordWide {
-				m.wide = append(m.wide, c)
+			if m.changes = append(m.changes, c); kind == recordBroadcastChange {
+				m.broadcast = append(m.broadcast, c)
 			}
 		case recordRedirected:
-			m.redirected = append(m.redirected, redirected{in.uint(), in.texts()})
+			m.redirected = append(m.redirected, redirectedKeys{in.readUint(), in.readStrings()})
 		case recordPrefixes:
-			m.follows, m.prefixes = true, in.texts()
+			m.hasPrefixes, m.prefixes = true, in.readStrings()
 		default:
 			return errMalformed
 		}
 	}
-	if in.bad {
+	if in.failed {
 		return errMalformed
 	}
 	return nil
 }
 
 // parseGone returns the ids of clients that are gone, by an answer; ok is false if the message was not taken.
-func parseGone(response []byte, ok bool) (gone []uint64, taken bool) {
-	if !ok || len(response) == 0 || response[0] != answerTaken {
+func parseResponse(response []byte, ok bool) (gone []uint64, accepted bool) {
+	if !ok || len(response) == 0 || response[0] != statusAccepted {
 		return nil, false
 	}
-	for in := (reader{b: response[1:]}); len(in.b) > 0 && !in.bad; {
-		if id := in.uint(); !in.bad {
+	for in := (reader{b: response[1:]}); len(in.b) > 0 && !in.failed; {
+		if id := in.readUint(); !in.failed {
 			gone = append(gone, id)
 		}
 	}

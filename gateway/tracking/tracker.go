@@ -18,35 +18,35 @@ type Tracker struct {
 	engine.Tracking
 	server *session.Server
 
-	mu      sync.RWMutex
-	clients map[*session.Session]*session.Tracking
-	byID    map[uint64]*session.Session
-	wide    []*session.Session               // those that are told of all keys with a prefix
-	nodes   map[directory.MemberNumber]*node // the others
-	version uint64                           // grows with the prefixes of wide
-	waits   []*wait
+	mu               sync.RWMutex
+	clients          map[*session.Session]*session.Tracking
+	byID             map[uint64]*session.Session
+	broadcastClients []*session.Session                    // those that are told of all keys with a prefix
+	peers            map[directory.MemberNumber]*peerState // the others
+	version          uint64                                // grows with the prefixes of wide
+	waits            []*prefixWait
 
 	batches
 
 	// boarded counts the streams of each node that are served just now: what that is to be told waits for their replies.
-	boarded [directory.MaxMembers + 1]atomic.Int32
+	serving [directory.MaxMembers + 1]atomic.Int32
 }
 
 // New returns a tracker without clients. Attach joins it to its node.
 func New() *Tracker {
 	t := &Tracker{
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
-		nodes: map[directory.MemberNumber]*node{},
+		peers: map[directory.MemberNumber]*peerState{},
 	}
-	t.Invalidate, t.flush = t.tell, t.tellClients
+	t.Invalidate, t.flush = t.onChanges, t.notifyClients
 	return t
 }
 
 // Attach joins the tracker to its node, once, before there are clients.
 func (t *Tracker) Attach(srv *session.Server) {
-	t.server, srv.Copies = srv, t
-	srv.Env.InvalidateAll = t.ForgetAll
-	srv.PeerNet.Listen(topicCopies, t.receive)
+	t.server, srv.Tracker = srv, t
+	srv.Env.InvalidateAll = t.InvalidateAll
+	srv.PeerNet.Listen(topicTracking, t.receive)
 }
 
 // Counts implements session.Copies.
@@ -59,7 +59,7 @@ func (t *Tracker) Counts() (clients, prefixes int) {
 // prefixes returns those that clients of this node follow. The caller holds the lock.
 func (t *Tracker) prefixes() []string {
 	all := map[string]struct{}{}
-	for _, s := range t.wide {
+	for _, s := range t.broadcastClients {
 		for _, p := range t.clients[s].Prefixes {
 			all[p] = struct{}{}
 		}
@@ -68,113 +68,113 @@ func (t *Tracker) prefixes() []string {
 }
 
 // follow gives a session a mode, nil: none. It is called on the session's loop.
-func (t *Tracker) follow(s *session.Session, mode *session.Tracking) {
+func (t *Tracker) setMode(s *session.Session, mode *session.Tracking) {
 	s.Tracking = mode
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	was := t.clients[s]
+	prev := t.clients[s]
 	if mode == nil {
 		delete(t.clients, s)
 		delete(t.byID, s.ID)
 	} else {
 		t.clients[s], t.byID[s.ID] = mode, s
 	}
-	t.tracked.Store(len(t.clients) > 0)
-	wide, is := was != nil && was.Broadcast, mode != nil && mode.Broadcast
-	if wide && !is {
-		t.wide = slices.DeleteFunc(t.wide, func(o *session.Session) bool { return o == s })
-	} else if is && !wide {
-		t.wide = append(t.wide, s)
+	t.active.Store(len(t.clients) > 0)
+	wasBroadcast, isBroadcast := prev != nil && prev.Broadcast, mode != nil && mode.Broadcast
+	if wasBroadcast && !isBroadcast {
+		t.broadcastClients = slices.DeleteFunc(t.broadcastClients, func(o *session.Session) bool { return o == s })
+	} else if isBroadcast && !wasBroadcast {
+		t.broadcastClients = append(t.broadcastClients, s)
 	}
-	if wide || is {
+	if wasBroadcast || isBroadcast {
 		t.version++
 	}
 }
 
 // Leave implements session.Copies.
-func (t *Tracker) Leave(s *session.Session) {
-	wide := s.Tracking.Broadcast
-	if t.follow(s, nil); wide {
-		t.spread()
-		t.refollow(func() {})
+func (t *Tracker) RemoveSession(s *session.Session) {
+	broadcast := s.Tracking.Broadcast
+	if t.setMode(s, nil); broadcast {
+		t.syncPeers()
+		t.updateTrackAll(func() {})
 	}
 }
 
 // ForgetAll makes all clients of all nodes forget all copies.
-func (t *Tracker) ForgetAll() {
-	t.forgetHere(false)
-	for _, n := range t.others() {
-		n.add(t, func(b []byte) []byte { return append(b, recordForget) })
+func (t *Tracker) InvalidateAll() {
+	t.invalidateAllLocal(false)
+	for _, n := range t.peerList() {
+		n.enqueue(t, func(b []byte) []byte { return append(b, recordInvalidateAll) })
 	}
 }
 
 // others returns the other nodes.
-func (t *Tracker) others() []*node {
+func (t *Tracker) peerList() []*peerState {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return slices.Collect(maps.Values(t.nodes))
+	return slices.Collect(maps.Values(t.peers))
 }
 
 // has tells whether a node is still the one that it was.
-func (t *Tracker) has(n *node) bool {
+func (t *Tracker) isCurrent(n *peerState) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.nodes[n.number] == n
+	return t.peers[n.number] == n
 }
 
 // prefixesNow returns what clients of this node follow, and the version of that.
-func (t *Tracker) prefixesNow() (list []string, version uint64) {
+func (t *Tracker) prefixSnapshot() (list []string, version uint64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.prefixes(), t.version
 }
 
 // known returns the version of the prefixes.
-func (t *Tracker) known() uint64 {
+func (t *Tracker) prefixVersion() uint64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.version
 }
 
 // forgetHere makes this node's clients forget all copies, or only those that follow prefixes.
-func (t *Tracker) forgetHere(wide bool) {
+func (t *Tracker) invalidateAllLocal(broadcastOnly bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for s, mode := range t.clients {
-		if !wide || mode.Broadcast {
-			t.send(s, mode, nil)
+		if !broadcastOnly || mode.Broadcast {
+			t.invalidate(s, mode, nil)
 		}
 	}
 }
 
 // send tells a client, or the one that it has named, to forget copies; nil: all. The caller holds the lock.
-func (t *Tracker) send(s *session.Session, mode *session.Tracking, keys []string) {
+func (t *Tracker) invalidate(s *session.Session, mode *session.Tracking, keys []string) {
 	if mode.Redirect == 0 {
-		s.Invalidate(session.Stale{Keys: keys})
+		s.Invalidate(session.Invalidation{Keys: keys})
 		return
 	}
 	at := nodeOf(mode.Redirect)
-	n := t.nodes[at]
+	n := t.peers[at]
 	to := t.server.ClientByID(mode.Redirect)
 	switch {
 	case to != nil:
-		to.Invalidate(session.Stale{Keys: keys, Redirected: true})
+		to.Invalidate(session.Invalidation{Keys: keys, Redirected: true})
 	case n != nil:
-		n.add(t, func(b []byte) []byte {
+		n.enqueue(t, func(b []byte) []byte {
 			n.needsResponse = true
 			return appendRedirected(b, mode.Redirect, keys)
 		})
 	default:
-		broken(s, mode)
+		notifyRedirectBroken(s, mode)
 	}
 }
 
 // redirected tells clients of this node what others have redirected to them, and returns an answer with those that are gone.
-func (t *Tracker) redirected(list []redirected) []byte {
-	response := []byte{answerTaken}
+func (t *Tracker) deliverRedirected(list []redirectedKeys) []byte {
+	response := []byte{statusAccepted}
 	for _, r := range list {
 		if to := t.server.ClientByID(r.to); to != nil {
-			to.Invalidate(session.Stale{Keys: r.keys, Redirected: true})
+			to.Invalidate(session.Invalidation{Keys: r.keys, Redirected: true})
 		} else {
 			response = binary.AppendUvarint(response, r.to)
 		}
@@ -188,32 +188,32 @@ func (t *Tracker) breakRedirect(to uint64) {
 	defer t.mu.RUnlock()
 	for s, mode := range t.clients {
 		if mode.Redirect == to {
-			broken(s, mode)
+			notifyRedirectBroken(s, mode)
 		}
 	}
 }
 
 // broken tells a client that the one that it has named is gone.
-func broken(s *session.Session, mode *session.Tracking) {
+func notifyRedirectBroken(s *session.Session, mode *session.Tracking) {
 	mode.Broken.Store(true)
-	s.Invalidate(session.Stale{Gone: mode.Redirect})
+	s.Invalidate(session.Invalidation{BrokenRedirect: mode.Redirect})
 }
 
 // tell implements engine.Tracking.
-func (t *Tracker) tell(changes []engine.Invalidation) {
-	t.here(changes, changes)
-	for _, n := range t.others() {
-		n.add(t, func(b []byte) []byte { return n.appendChanges(b, changes) })
+func (t *Tracker) onChanges(changes []engine.Invalidation) {
+	t.deliverLocal(changes, changes)
+	for _, n := range t.peerList() {
+		n.enqueue(t, func(b []byte) []byte { return n.appendChanges(b, changes) })
 	}
 }
 
 // here tells clients of this node of changes of keys that they have read, or whose prefix they follow.
 // Changes of the keys of its sagas wait for these to end.
-func (t *Tracker) here(changes, wide []engine.Invalidation) {
-	t.tellClients(t.batches.keep(changes, false), t.batches.keep(wide, true))
+func (t *Tracker) deliverLocal(changes, broadcast []engine.Invalidation) {
+	t.notifyClients(t.batches.absorb(changes, false), t.batches.absorb(broadcast, true))
 }
 
-func (t *Tracker) tellClients(changes, wide []engine.Invalidation) {
+func (t *Tracker) notifyClients(changes, broadcast []engine.Invalidation) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for i := range changes {
@@ -221,16 +221,16 @@ func (t *Tracker) tellClients(changes, wide []engine.Invalidation) {
 		for _, id := range c.Readers {
 			s := t.byID[id]
 			if mode := t.clients[s]; mode != nil && !mode.Broadcast && (c.Writer != id || !mode.NoLoop) {
-				t.send(s, mode, []string{string(c.Key)})
+				t.invalidate(s, mode, []string{string(c.Key)})
 			}
 		}
 	}
-	t.broadcast(wide)
+	t.broadcast(broadcast)
 }
 
 // broadcast tells the clients that follow prefixes, each in one message for each of its prefixes.
 func (t *Tracker) broadcast(changes []engine.Invalidation) {
-	for _, s := range t.wide {
+	for _, s := range t.broadcastClients {
 		mode := t.clients[s]
 		for _, prefix := range mode.Prefixes {
 			var keys []string
@@ -244,7 +244,7 @@ func (t *Tracker) broadcast(changes []engine.Invalidation) {
 				keys, seen[key] = append(keys, key), true
 			}
 			if keys != nil {
-				t.send(s, mode, keys)
+				t.invalidate(s, mode, keys)
 			}
 		}
 	}
@@ -256,11 +256,11 @@ func hasPrefix(key []byte, prefix string) bool {
 }
 
 // refollow makes the shards tell of all changes, if anybody wants to know of them, and calls then when all do.
-func (t *Tracker) refollow(then func()) {
+func (t *Tracker) updateTrackAll(then func()) {
 	t.mu.RLock()
-	all := len(t.wide) > 0
-	for _, n := range t.nodes {
-		all = all || n.follows()
+	all := len(t.broadcastClients) > 0
+	for _, n := range t.peers {
+		all = all || n.hasPrefixes()
 	}
 	t.mu.RUnlock()
 	if t.Broadcast.Swap(all) == all {
@@ -268,7 +268,7 @@ func (t *Tracker) refollow(then func()) {
 		return
 	}
 	var left countdown
-	left.begin(len(t.server.Env.Shards), then)
+	left.start(len(t.server.Env.Shards), then)
 	t.server.EachShard(func(e *engine.Engine) {
 		e.UpdateBroadcastTracking()
 		left.done()
@@ -277,21 +277,21 @@ func (t *Tracker) refollow(then func()) {
 
 // countdown calls a function when so many things are done.
 type countdown struct {
-	mu   sync.Mutex
-	left int
-	then func()
+	mu        sync.Mutex
+	remaining int
+	then      func()
 }
 
-func (c *countdown) begin(n int, then func()) {
-	if c.left, c.then = n, then; n == 0 {
+func (c *countdown) start(n int, then func()) {
+	if c.remaining, c.then = n, then; n == 0 {
 		then()
 	}
 }
 
 func (c *countdown) done() {
 	c.mu.Lock()
-	c.left--
-	last := c.left == 0
+	c.remaining--
+	last := c.remaining == 0
 	c.mu.Unlock()
 	if last {
 		c.then()
@@ -299,7 +299,7 @@ func (c *countdown) done() {
 }
 
 // wait is a client that waits until all peers know its prefixes.
-type wait struct {
+type prefixWait struct {
 	version uint64
 	done    func()
 	timer   *time.Timer
@@ -310,34 +310,34 @@ type wait struct {
 const prefixSyncTimeout = 2 * time.Second
 
 // await calls done, on any goroutine, when all peers that answer know the prefixes as they are now.
-func (t *Tracker) await(done func()) {
+func (t *Tracker) awaitPeers(done func()) {
 	t.mu.Lock()
-	w := &wait{version: t.version, done: done}
-	w.timer = time.AfterFunc(prefixSyncTimeout, func() { t.settle(w) })
+	w := &prefixWait{version: t.version, done: done}
+	w.timer = time.AfterFunc(prefixSyncTimeout, func() { t.completeWaits(w) })
 	t.waits = append(t.waits, w)
 	t.mu.Unlock()
-	t.spread()
-	t.settle(nil)
+	t.syncPeers()
+	t.completeWaits(nil)
 }
 
 // settle ends the waits that are over, and that of late.
-func (t *Tracker) settle(late *wait) {
+func (t *Tracker) completeWaits(expired *prefixWait) {
 	t.mu.Lock()
 	floor := t.version
-	for _, n := range t.nodes {
-		floor = min(floor, n.knows(t.server.PeerNet))
+	for _, n := range t.peers {
+		floor = min(floor, n.knownVersion(t.server.PeerNet))
 	}
-	var due []*wait
-	t.waits = slices.DeleteFunc(t.waits, func(w *wait) bool {
-		over := w.version <= floor || w == late
+	var due []*prefixWait
+	t.waits = slices.DeleteFunc(t.waits, func(w *prefixWait) bool {
+		over := w.version <= floor || w == expired
 		if over {
 			due = append(due, w)
 		}
 		return over
 	})
-	for _, n := range t.nodes {
+	for _, n := range t.peers {
 		if len(due) > 0 {
-			n.skip(due[len(due)-1].version)
+			n.markSkipped(due[len(due)-1].version)
 		}
 	}
 	t.mu.Unlock()
@@ -347,4 +347,4 @@ func (t *Tracker) settle(late *wait) {
 	}
 }
 
-var _ session.Copies = (*Tracker)(nil)
+var _ session.Tracker = (*Tracker)(nil)

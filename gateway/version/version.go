@@ -11,17 +11,17 @@ import (
 const Number = "0.1.0"
 
 // shortCommit is how many digits name a commit to a person.
-const shortCommit = 12
+const shortCommitLength = 12
 
 // Line is the version with the commit that the program was built from and its date, as
 // far as the builder has recorded them.
 func Line() string {
 	build, _ := debug.ReadBuildInfo() // nil: nothing was recorded
-	return fmt.Sprintf("troupe %s (%s), %s %s/%s", Number, origin(build), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("troupe %s (%s), %s %s/%s", Number, describeBuild(build), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // origin tells what a program was built from.
-func origin(build *debug.BuildInfo) string {
+func describeBuild(build *debug.BuildInfo) string {
 	if build == nil {
 		build = &debug.BuildInfo{}
 	}
@@ -36,7 +36,7 @@ func origin(build *debug.BuildInfo) string {
 	case commit == "":
 		return "built without a record of its commit"
 	}
-	text := "commit " + commit[:min(len(commit), shortCommit)]
+	text := "commit " + commit[:min(len(commit), shortCommitLength)]
 	if at, err := time.Parse(time.RFC3339, recorded["vcs.time"]); err == nil {
 		text += " of " + at.Format(time.DateOnly)
 	}

@@ -24,7 +24,7 @@ func TestOrigin(t *testing.T) {
 		{&debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "built without a record of its commit"},
 		{nil, "built without a record of its commit"},
 	} {
-		if got := origin(c.build); got != c.want {
+		if got := describeBuild(c.build); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}

@@ -31,11 +31,11 @@ func Dial(addr string, timeout time.Duration) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
-	return Over(c), nil
+	return NewConn(c), nil
 }
 
 // Over returns a client on a connection that is open.
-func Over(c net.Conn) *Conn { return &Conn{net: c, in: bufio.NewReader(c)} }
+func NewConn(c net.Conn) *Conn { return &Conn{net: c, in: bufio.NewReader(c)} }
 
 // Close closes the connection.
 func (c *Conn) Close() error { return c.net.Close() }
@@ -97,7 +97,7 @@ func (c *Conn) read(depth int) (Value, error) {
 	if depth > maxDepth {
 		return Value{}, errors.New("reply nested too deeply")
 	}
-	line, err := c.line()
+	line, err := c.readLine()
 	if err != nil {
 		return Value{}, err
 	}
@@ -118,7 +118,7 @@ func (c *Conn) read(depth int) (Value, error) {
 }
 
 func (c *Conn) readBlob(v Value, count []byte) (Value, error) {
-	n, err := length(count, maxBulkBytes)
+	n, err := parseLength(count, maxBulkBytes)
 	if err != nil || n < 0 {
 		v.Nil = n < 0
 		return v, err
@@ -135,7 +135,7 @@ func (c *Conn) readBlob(v Value, count []byte) (Value, error) {
 }
 
 func (c *Conn) readAggregate(v Value, count []byte, depth int) (Value, error) {
-	n, err := length(count, maxElems)
+	n, err := parseLength(count, maxElems)
 	if err != nil || n < 0 {
 		v.Nil = n < 0
 		return v, err
@@ -157,15 +157,15 @@ func (c *Conn) readAggregate(v Value, count []byte, depth int) (Value, error) {
 }
 
 // length parses an announced count: -1 is nil, anything below or beyond most is a defect of the server.
-func length(b []byte, most int) (int, error) {
+func parseLength(b []byte, limit int) (int, error) {
 	n, err := strconv.Atoi(string(b))
-	if err != nil || n < -1 || n > most {
+	if err != nil || n < -1 || n > limit {
 		return 0, fmt.Errorf("reply announces length %q", b)
 	}
 	return n, nil
 }
 
-func (c *Conn) line() ([]byte, error) {
+func (c *Conn) readLine() ([]byte, error) {
 	line, err := c.in.ReadBytes('\n')
 	if err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ func (c *Conn) line() ([]byte, error) {
 // Snapshot reads the answer to SYNC: it returns the RDB file and its size. It calls alive with each sign of life before that. No
 // read waits for longer than timeout.
 func (c *Conn) Snapshot(timeout time.Duration, alive func()) (file io.Reader, size int64, err error) {
-	in := bufio.NewReader(patient{c, timeout})
+	in := bufio.NewReader(timeoutReader{c, timeout})
 	line, err := in.ReadSlice('\n')
 	for ; err == nil && len(line) == 1; line, err = in.ReadSlice('\n') {
 		alive()
@@ -194,12 +194,12 @@ func (c *Conn) Snapshot(timeout time.Duration, alive func()) (file io.Reader, si
 }
 
 // patient reads from a connection with a timeout for each read.
-type patient struct {
+type timeoutReader struct {
 	c       *Conn
 	timeout time.Duration
 }
 
-func (p patient) Read(b []byte) (int, error) {
+func (p timeoutReader) Read(b []byte) (int, error) {
 	if err := p.c.net.SetReadDeadline(time.Now().Add(p.timeout)); err != nil {
 		return 0, err
 	}

@@ -90,16 +90,16 @@ func (v Value) oneLine() (string, bool) {
 	if len(v.Elems) == 0 {
 		return "", true
 	}
-	words := make([]string, len(v.Elems))
+	parts := make([]string, len(v.Elems))
 	total := 0
 	for i, e := range v.Elems {
 		if e.IsAggregate() && !e.Nil {
 			return "", false
 		}
-		words[i] = e.scalar()
-		total += len(words[i])
+		parts[i] = e.scalar()
+		total += len(parts[i])
 	}
-	return " [" + strings.Join(words, " ") + "]", total <= maxLineBytes
+	return " [" + strings.Join(parts, " ") + "]", total <= maxLineBytes
 }
 
 func (v Value) scalar() string {

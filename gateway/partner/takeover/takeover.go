@@ -16,9 +16,9 @@ type Replica interface {
 	// Freeze makes the copy take nothing more from its owner; false: the copy has ended.
 	Freeze() bool
 	// With calls f once all that has come is carried out, unless the copy has ended.
-	With(f func(Log))
+	WithLog(f func(Log))
 	// End ends the copy, and returns what it has come to.
-	End() (*replay.State, error)
+	Finish() (*replay.State, error)
 }
 
 // Log is a Copy during With.
@@ -38,16 +38,16 @@ type ReplicaLookup func(directory.IncarnationID) Replica
 // Link leads from the heir to a partner.
 type Link interface {
 	// Ask returns what Answer returns at the partner; false: that has refused, or is silent.
-	Request(s *Share, inherit bool) (Share, bool)
+	Request(s *Message, merge bool) (Message, bool)
 	// End ends the link, as the partner's copy cannot be made the same as the heir's.
-	End()
+	Close()
 }
 
 // Links are those of a node, by the processes of its partners.
 type Links map[directory.IncarnationID]Link
 
 // Share is a question to a holder, or its answer. Two versions must read it alike.
-type Share struct {
+type Message struct {
 	Of       directory.IncarnationID
 	Epochs   map[int]uint64 // the shards that are taken over, with their new epochs
 	Position uint64         // how far the sender has the log
@@ -55,16 +55,16 @@ type Share struct {
 }
 
 // holder is a partner that has shards which are taken over.
-type holder struct {
+type survivor struct {
 	Link
-	share Share
+	msg Message
 }
 
 // Shards returns the shards that this node takes over from a process, with their epochs: those of a holder, or all, if that is 0.
-func Shards(d *directory.Topology, of, holder directory.IncarnationID) map[int]uint64 {
+func PromotedShards(d *directory.Topology, failed, survivorID directory.IncarnationID) map[int]uint64 {
 	epochs := map[int]uint64{}
 	for i, a := range d.Assignments {
-		if a.Primary == d.Self && a.PromotedFrom == of && !a.FromSwitchover() && (holder == 0 || a.ReplicatedOn(holder)) {
+		if a.Primary == d.Self && a.PromotedFrom == failed && !a.FromSwitchover() && (survivorID == 0 || a.ReplicatedOn(survivorID)) {
 			epochs[i] = a.Epoch
 		}
 	}
@@ -72,63 +72,63 @@ func Shards(d *directory.Topology, of, holder directory.IncarnationID) map[int]u
 }
 
 // holders returns the holders of what this node takes over from a process.
-func (links Links) holders(d *directory.Topology, of directory.IncarnationID) (all []*holder) {
+func (links Links) survivors(d *directory.Topology, failed directory.IncarnationID) (all []*survivor) {
 	for _, at := range slices.Sorted(maps.Keys(links)) {
-		if epochs := Shards(d, of, at); len(epochs) > 0 {
-			all = append(all, &holder{links[at], Share{Of: of, Epochs: epochs}})
+		if epochs := PromotedShards(d, failed, at); len(epochs) > 0 {
+			all = append(all, &survivor{links[at], Message{Of: failed, Epochs: epochs}})
 		}
 	}
 	return all
 }
 
 // EndHolders ends the links to the holders of what this node takes over from a process.
-func (links Links) EndHolders(d *directory.Topology, of directory.IncarnationID) {
-	for _, h := range links.holders(d, of) {
-		h.End()
+func (links Links) CloseSurvivors(d *directory.Topology, failed directory.IncarnationID) {
+	for _, h := range links.survivors(d, failed) {
+		h.Close()
 	}
 }
 
 // Take is the heir's part. It ends c, the frozen copy of a process's log, and returns what that has come to.
-func Take(d *directory.Topology, of directory.IncarnationID, c Replica, copies ReplicaLookup, links Links) (*replay.State, error) {
-	all, err := gather(d, of, c, copies, links)
+func Promote(d *directory.Topology, failed directory.IncarnationID, c Replica, lookup ReplicaLookup, links Links) (*replay.State, error) {
+	all, err := collectShards(d, failed, c, lookup, links)
 	if all != nil {
-		all.Outcomes = append(recall(d, of, copies), all.Outcomes...)
+		all.Outcomes = append(inheritedOutcomes(d, failed, lookup), all.Outcomes...)
 	}
 	return all, err
 }
 
 // gather is Take for the shards, and the sagas of the logs that these come from.
-func gather(d *directory.Topology, of directory.IncarnationID, c Replica, copies ReplicaLookup, links Links) (all *replay.State, err error) {
-	missing := lacks(d, c, Shards(d, of, 0))
+func collectShards(d *directory.Topology, failed directory.IncarnationID, c Replica, lookup ReplicaLookup, links Links) (all *replay.State, err error) {
+	missing := missingShards(d, c, PromotedShards(d, failed, 0))
 	if len(missing) == 0 {
-		share(c, links.holders(d, of))
-		return c.End()
+		reconcile(c, links.survivors(d, failed))
+		return c.Finish()
 	}
-	links.EndHolders(d, of)
+	links.CloseSurvivors(d, failed)
 	for _, f := range slices.Backward(d.PreviousIncarnations) { // it has died before it shared what it took over itself
-		before := copies(f.IncarnationID)
-		if f.SourceLog != of || f.IncarnationID == of || before == nil {
+		earlier := lookup(f.IncarnationID)
+		if f.SourceLog != failed || f.IncarnationID == failed || earlier == nil {
 			continue
 		}
-		found, rest := missing, lacks(d, before, missing)
+		found, rest := missing, missingShards(d, earlier, missing)
 		maps.DeleteFunc(found, func(n int, _ uint64) bool { return rest[n] != 0 })
 		if missing = rest; len(found) > 0 {
-			c.With(func(l Log) { err = errors.Join(err, inherit(l.Standby(), before, f.IncarnationID, found)) })
+			c.WithLog(func(l Log) { err = errors.Join(err, mergeInto(l.Standby(), earlier, f.IncarnationID, found)) })
 		}
 	}
-	all, failed := c.End()
-	return all, errors.Join(err, failed)
+	all, finishErr := c.Finish()
+	return all, errors.Join(err, finishErr)
 }
 
 // recall returns the sagas that processes have committed which of has taken over, as far as this node still has their logs. A process
 // without shards has no holders, so the log of its heir lacks these sagas if that has died at once.
-func recall(d *directory.Topology, of directory.IncarnationID, copies ReplicaLookup) (committed []replay.Outcome) {
+func inheritedOutcomes(d *directory.Topology, failed directory.IncarnationID, lookup ReplicaLookup) (committed []replay.Outcome) {
 	for _, f := range d.PreviousIncarnations {
-		before := copies(f.IncarnationID)
-		if f.SourceLog != of || f.IncarnationID == of || f.ResolvedAs != f.IncarnationID || before == nil {
+		earlier := lookup(f.IncarnationID)
+		if f.SourceLog != failed || f.IncarnationID == failed || f.ResolvedAs != f.IncarnationID || earlier == nil {
 			continue
 		}
-		before.With(func(l Log) {
+		earlier.WithLog(func(l Log) {
 			for _, o := range l.Standby().Outcomes() {
 				if o.InheritedFrom = cmp.Or(o.InheritedFrom, uint64(f.IncarnationID)); o.Committed {
 					committed = append(committed, o)
@@ -140,63 +140,63 @@ func recall(d *directory.Topology, of directory.IncarnationID, copies ReplicaLoo
 }
 
 // lacks returns those of the shards whose data is not in a copy. What it has of an earlier time, or of a move that was given up, is not.
-func lacks(d *directory.Topology, c Replica, epochs map[int]uint64) map[int]uint64 {
+func missingShards(d *directory.Topology, c Replica, epochs map[int]uint64) map[int]uint64 {
 	rest := maps.Clone(epochs)
-	c.With(func(l Log) {
+	c.WithLog(func(l Log) {
 		maps.DeleteFunc(rest, func(n int, _ uint64) bool { return d.Assignments[n].Matches(l.Standby().Retained(n)) })
 	})
 	return rest
 }
 
 // share makes c and the holders' copies the same.
-func share(c Replica, holders []*holder) {
-	has := map[*holder]uint64{}
-	for _, h := range holders {
-		c.With(func(l Log) { h.share.Position = l.Position() })
-		if theirs, ok := h.request(false); ok {
-			has[h] = theirs.Position
-			c.With(func(l Log) { extend(l, &theirs) })
+func reconcile(c Replica, survivors []*survivor) {
+	positions := map[*survivor]uint64{}
+	for _, h := range survivors {
+		c.WithLog(func(l Log) { h.msg.Position = l.Position() })
+		if response, ok := h.request(false); ok {
+			positions[h] = response.Position
+			c.WithLog(func(l Log) { extend(l, &response) })
 		}
 	}
-	for _, h := range holders {
-		if position, ok := has[h]; ok {
-			c.With(func(l Log) { h.share.Position, h.share.Records = l.Position(), l.After(position) })
+	for _, h := range survivors {
+		if position, ok := positions[h]; ok {
+			c.WithLog(func(l Log) { h.msg.Position, h.msg.Records = l.Position(), l.After(position) })
 			h.request(true)
 		}
 	}
 }
 
 // ask asks a holder, and ends its link unless it agrees.
-func (h *holder) request(inherit bool) (response Share, ok bool) {
-	if response, ok = h.Request(&h.share, inherit); !ok {
-		h.End()
+func (h *survivor) request(merge bool) (response Message, ok bool) {
+	if response, ok = h.Request(&h.msg, merge); !ok {
+		h.Close()
 	}
 	return response, ok
 }
 
 // Answer is a holder's part. dead is its copy of the dead process's log, heir that of the heir's, which the caller may use. With inherits
 // the first becomes a part of the second. false is a refusal.
-func Answer(heir *standby.Standby, dead Replica, s *Share, inherits bool) (response Share, ok bool) {
+func Respond(candidate *standby.Standby, dead Replica, s *Message, merge bool) (response Message, ok bool) {
 	if dead == nil || !dead.Freeze() {
-		return Share{}, false
+		return Message{}, false
 	}
-	dead.With(func(l Log) {
+	dead.WithLog(func(l Log) {
 		if ok = hasAll(l, s.Epochs); ok {
 			extend(l, s)
-			response = Share{Position: l.Position(), Records: l.After(s.Position)}
+			response = Message{Position: l.Position(), Records: l.After(s.Position)}
 		}
 	})
-	if ok && inherits {
-		ok = response.Position == s.Position && inherit(heir, dead, s.Of, s.Epochs) == nil
+	if ok && merge {
+		ok = response.Position == s.Position && mergeInto(candidate, dead, s.Of, s.Epochs) == nil
 	}
 	return response, ok
 }
 
 // inherit makes these shards of a dead process's copy, and its sagas, a part of another copy.
-func inherit(into *standby.Standby, dead Replica, of directory.IncarnationID, epochs map[int]uint64) error {
-	all, err := dead.End()
+func mergeInto(into *standby.Standby, dead Replica, failed directory.IncarnationID, epochs map[int]uint64) error {
+	all, err := dead.Finish()
 	if err == nil {
-		into.ApplyPromotion(all, uint64(of), epochs)
+		into.ApplyPromotion(all, uint64(failed), epochs)
 	}
 	return err
 }
@@ -212,24 +212,24 @@ func hasAll(l Log, epochs map[int]uint64) bool {
 }
 
 // extend carries out the records of another copy of the log, if they begin where this one ends.
-func extend(l Log, s *Share) {
+func extend(l Log, s *Message) {
 	if len(s.Records) > 0 && s.Position-uint64(len(s.Records)) == l.Position() {
 		l.Append(s.Records)
 	}
 }
 
 // Needed tells whether this node, a member, must keep its copy of a process's log: it takes over from that, or may be a holder.
-func Needed(d *directory.Topology, of directory.IncarnationID) bool {
-	holds := func(a directory.Assignment) bool {
+func Needed(d *directory.Topology, failed directory.IncarnationID) bool {
+	survives := func(a directory.Assignment) bool {
 		return a.UnderReplicated && a.ReplicatedOn(d.LocalMember().IncarnationID)
 	}
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.SourceLog == of && f.Member == d.Self }) ||
-		slices.ContainsFunc(d.Assignments, holds) && d.IncarnationEnded(of)
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.SourceLog == failed && f.Member == d.Self }) ||
+		slices.ContainsFunc(d.Assignments, survives) && d.IncarnationEnded(failed)
 }
 
 // Recalled tells whether a copy of a process's log is to be kept for a while, though it is not Needed: the process had no shards when
 // it was taken over, so nobody else has been given the outcomes of its sagas, in case its heir dies before it has logged them.
-func Recalled(d *directory.Topology, of directory.IncarnationID) bool {
-	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == of && f.ResolvedAs == of }) &&
-		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.PromotedFrom == of && !a.FromSwitchover() })
+func HoldsOutcomes(d *directory.Topology, failed directory.IncarnationID) bool {
+	return slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == failed && f.ResolvedAs == failed }) &&
+		!slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.PromotedFrom == failed && !a.FromSwitchover() })
 }

@@ -34,7 +34,7 @@ func TestRewrite(t *testing.T) {
 	changes := []Change{{"new", "old", [][]string{{"a b"}}}, {"save", "", [][]string{{"9", "1"}}}}
 	for before, want := range map[string]string{
 		"# new 0\nOLD 1\nsave 1 1\n x  y\nsave 2 2": "# new 0\nnew \"a b\"\n x  y\nsave 9 1\n",
-		"new 1\ninclude *.more\n":                   "include *.more\n" + signature + "\nnew \"a b\"\nsave \"\"\nsave 9 1\n",
+		"new 1\ninclude *.more\n":                   "include *.more\n" + rewriteMarker + "\nnew \"a b\"\nsave \"\"\nsave 9 1\n",
 	} {
 		for _, text := range []string{before, want} {
 			write(t, "a.conf", text)
@@ -51,8 +51,8 @@ func FuzzFormat(f *testing.F) {
 		f.Add(word)
 	}
 	f.Fuzz(func(t *testing.T, word string) {
-		line := format("name", []string{word})
-		if d, _ := parse(line); strings.Count(line, "\n") != 1 || !slices.Equal(d.Args, []string{word}) {
+		line := formatLine("name", []string{word})
+		if d, _ := parseLine(line); strings.Count(line, "\n") != 1 || !slices.Equal(d.Args, []string{word}) {
 			t.Errorf("%q is written as %q", word, line)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 
 const (
 	// maxFile bounds the bytes of one file.
-	maxFile = 16 << 20
+	maxFileBytes = 16 << 20
 	// maxFiles bounds the files that are read for one, so that a circle of includes ends.
 	maxFiles = 1000
 )
@@ -30,7 +30,7 @@ type Directive struct {
 func (d *Directive) Value() string { return strings.Join(d.Args, " ") }
 
 // Where returns "file:line".
-func (d *Directive) Where() string { return fmt.Sprintf("%s:%d", d.File, d.Line) }
+func (d *Directive) Location() string { return fmt.Sprintf("%s:%d", d.File, d.Line) }
 
 // Read returns the directives of a file, with those of included files in the place of each include. A line of save or of
 // client-output-buffer-limit has the arguments of those before it, too: so the last one says all. Errors name file and line.
@@ -39,18 +39,18 @@ func Read(path string) ([]Directive, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{sums: map[string][]string{}}
+	r := &reader{accumulated: map[string][]string{}}
 	if err := r.read(path, text); err != nil {
 		return nil, err
 	}
-	return r.all, nil
+	return r.directives, nil
 }
 
 type reader struct {
-	all   []Directive
-	sums  map[string][]string // the arguments so far of directives that add up
-	dir   string              // as in Redis, later includes are relative to a dir
-	files int
+	directives  []Directive
+	accumulated map[string][]string // the arguments so far of directives that add up
+	dir         string              // as in Redis, later includes are relative to a dir
+	files       int
 }
 
 func readFile(path string) (string, error) {
@@ -59,15 +59,15 @@ func readFile(path string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if len(text) > maxFile {
-		return "", fmt.Errorf("%s has more than %d MiB, so it is no configuration file", path, maxFile>>20)
+	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if len(text) > maxFileBytes {
+		return "", fmt.Errorf("%s has more than %d MiB, so it is no configuration file", path, maxFileBytes>>20)
 	}
 	return string(text), err
 }
 
 // parse reads a line. Comments and empty lines have no name.
-func parse(line string) (d Directive, err error) {
+func parseLine(line string) (d Directive, err error) {
 	if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 		return d, nil
 	}
@@ -80,9 +80,9 @@ func parse(line string) (d Directive, err error) {
 
 func (r *reader) read(path, text string) error {
 	for i, line := range strings.Split(text, "\n") {
-		d, err := parse(line)
+		d, err := parseLine(line)
 		if d.File, d.Line = path, i+1; err != nil {
-			return fmt.Errorf("%s: %w", d.Where(), err)
+			return fmt.Errorf("%s: %w", d.Location(), err)
 		}
 		switch d.Name {
 		case "":
@@ -96,13 +96,13 @@ func (r *reader) read(path, text string) error {
 			r.dir = r.resolve(d.Value())
 		case "save", "client-output-buffer-limit":
 			if d.Value() == "" {
-				delete(r.sums, d.Name)
+				delete(r.accumulated, d.Name)
 			} else {
-				r.sums[d.Name] = append(r.sums[d.Name], d.Args...)
-				d.Args = r.sums[d.Name]
+				r.accumulated[d.Name] = append(r.accumulated[d.Name], d.Args...)
+				d.Args = r.accumulated[d.Name]
 			}
 		}
-		r.all = append(r.all, d)
+		r.directives = append(r.directives, d)
 	}
 	return nil
 }
@@ -117,21 +117,21 @@ func (r *reader) resolve(path string) string {
 // include reads a file, or those that match a pattern in the order of their names.
 func (r *reader) include(d *Directive) (err error) {
 	if len(d.Args) != 1 {
-		return fmt.Errorf("%s: include: give one file or pattern", d.Where())
+		return fmt.Errorf("%s: include: give one file or pattern", d.Location())
 	}
 	paths := []string{r.resolve(d.Args[0])}
 	if strings.ContainsAny(d.Args[0], "*?[") {
 		if paths, err = filepath.Glob(paths[0]); err != nil {
-			return fmt.Errorf("%s: include: %w", d.Where(), err)
+			return fmt.Errorf("%s: include: %w", d.Location(), err)
 		}
 	}
 	for _, path := range paths {
 		if r.files++; r.files > maxFiles {
-			return fmt.Errorf("%s: include: more than %d files; perhaps one includes itself", d.Where(), maxFiles)
+			return fmt.Errorf("%s: include: more than %d files; perhaps one includes itself", d.Location(), maxFiles)
 		}
 		text, err := readFile(path)
 		if err != nil {
-			return fmt.Errorf("%s: include: %w", d.Where(), err)
+			return fmt.Errorf("%s: include: %w", d.Location(), err)
 		}
 		if err := r.read(path, text); err != nil {
 			return err
