@@ -25,14 +25,14 @@ func Find(n int) (ports []int, err error) {
 			return ports, nil
 		}
 		port := firstPort + int(uint32(next.Add(1))%portCount)
-		if free(port) {
+		if isFree(port) {
 			ports = append(ports, port)
 		}
 	}
 	return nil, errors.New("there are no free ports")
 }
 
-func free(port int) bool {
+func isFree(port int) bool {
 	addr := fmt.Sprintf("127.0.0.1:%d", port)
 	l, err := net.Listen("tcp", addr)
 	if err != nil {

@@ -171,7 +171,7 @@ func TestWatchGoesOnThroughErrors(t *testing.T) {
 
 func TestWatchTakesGetAndSetOfAll(t *testing.T) {
 	c := DefaultConfig()
-	timed, err := c.watched()
+	timed, err := c.watchWorkloads()
 	if err != nil || len(timed) != 2 || timed[0].Name != "GET" || timed[1].Name != "SET" || c.Workloads[0] != "all" {
 		t.Fatalf("%+v %v", timed, err)
 	}
@@ -188,7 +188,7 @@ func TestWroteTakesOwnAndCommonCounts(t *testing.T) {
 		{[]int64{0, 0}, []int64{10, 9}, false},
 		{[]int64{0, 0}, []int64{4, 5}, false},
 	} {
-		if err := wrote(c.before, c.after, 10); (err == nil) != c.ok {
+		if err := checkKeyCount(c.before, c.after, 10); (err == nil) != c.ok {
 			t.Errorf("%v: %v", c, err)
 		}
 	}

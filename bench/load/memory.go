@@ -23,23 +23,23 @@ func (r *run) fill(ctx context.Context) error {
 	}
 	shape := r.cfg.shape()
 	shape.Keys, shape.ValueSize = uint64(r.cfg.FillKeys), r.cfg.FillValueSize
-	return r.each(MemoryFill, r.cfg.FillKeys, func(s *side, what string) (report.Footprint, error) {
+	return r.measureMemory(MemoryFill, r.cfg.FillKeys, func(s *side, label string) (report.Footprint, error) {
 		var f report.Footprint
 		held, err := s.Keys()
 		if err != nil {
 			return f, err
 		}
-		if err := r.before(ctx, s, &f, what); err != nil {
+		if err := r.measureBefore(ctx, s, &f, label); err != nil {
 			return f, err
 		}
-		job, err := r.job(ctx, s, workload.Workload{}, 1)
+		job, err := r.newJob(ctx, s, workload.Workload{}, 1)
 		if err != nil {
 			return f, err
 		}
 		job.Shape = shape
 		fill := workload.Fill(shape)
-		r.leave(workload.Workload{Prefill: &fill}, shape)
-		err = r.progress.during(what, func() error {
+		r.recordKeys(workload.Workload{Prefill: &fill}, shape)
+		err = r.progress.during(label, func() error {
 			from, err := s.Meter()
 			if err != nil {
 				return err
@@ -60,16 +60,16 @@ func (r *run) fill(ctx context.Context) error {
 		if err != nil {
 			return f, err
 		}
-		if err := wrote(held, now, int64(r.cfg.FillKeys)); err != nil {
+		if err := checkKeyCount(held, now, int64(r.cfg.FillKeys)); err != nil {
 			return f, err
 		}
-		return f, r.after(ctx, s, &f, what)
+		return f, r.measureAfter(ctx, s, &f, label)
 	})
 }
 
 // wrote checks that so many keys have come. Each server counts either its own, as
 // in a Redis Cluster, or all there are, as a Troupe node does.
-func wrote(before, after []int64, want int64) error {
+func checkKeyCount(before, after []int64, want int64) error {
 	sum, same := int64(0), true
 	for i := range after {
 		n := after[i] - before[i]
@@ -88,9 +88,9 @@ func (r *run) idle(ctx context.Context) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
-	return r.each(MemoryIdle, r.cfg.IdleClients, func(s *side, what string) (report.Footprint, error) {
+	return r.measureMemory(MemoryIdle, r.cfg.IdleClients, func(s *side, label string) (report.Footprint, error) {
 		var f report.Footprint
-		if err := r.before(ctx, s, &f, what); err != nil {
+		if err := r.measureBefore(ctx, s, &f, label); err != nil {
 			return f, err
 		}
 		var conns []net.Conn
@@ -99,7 +99,7 @@ func (r *run) idle(ctx context.Context) error {
 				c.Close()
 			}
 		}()
-		err := r.progress.during(what+": connecting", func() error {
+		err := r.progress.during(label+": connecting", func() error {
 			var err error
 			conns, err = connect(ctx, s.Endpoints, r.cfg.IdleClients)
 			return err
@@ -107,7 +107,7 @@ func (r *run) idle(ctx context.Context) error {
 		if err != nil {
 			return f, err
 		}
-		if err := r.after(ctx, s, &f, what); err != nil {
+		if err := r.measureAfter(ctx, s, &f, label); err != nil {
 			return f, err
 		}
 		from, err := s.Meter()
@@ -115,7 +115,7 @@ func (r *run) idle(ctx context.Context) error {
 			return f, err
 		}
 		begin := time.Now()
-		if err := r.wait(ctx, what+": watching", r.cfg.IdleDuration); err != nil {
+		if err := r.wait(ctx, label+": watching", r.cfg.IdleDuration); err != nil {
 			return f, err
 		}
 		to, err := s.Meter()
@@ -125,26 +125,26 @@ func (r *run) idle(ctx context.Context) error {
 }
 
 // each takes a footprint of every side and adds the comparison to the report.
-func (r *run) each(kind string, count int, take func(*side, string) (report.Footprint, error)) error {
-	prints := make([]report.Footprint, len(r.sides))
+func (r *run) measureMemory(kind string, count int, measure func(*side, string) (report.Footprint, error)) error {
+	footprints := make([]report.Footprint, len(r.sides))
 	for i, s := range r.sides {
-		what := fmt.Sprintf("%s %d %s", kind, count, s.Name)
+		label := fmt.Sprintf("%s %d %s", kind, count, s.Name)
 		var err error
-		if prints[i], err = take(s, what); err != nil {
-			return fmt.Errorf("%s: %w", what, err)
+		if footprints[i], err = measure(s, label); err != nil {
+			return fmt.Errorf("%s: %w", label, err)
 		}
-		r.progress.finished("%s: RSS %.1f MiB", what, prints[i].AfterBytes/(1<<20))
+		r.progress.finished("%s: RSS %.1f MiB", label, footprints[i].AfterBytes/(1<<20))
 	}
-	m := report.NewMemory(kind, count, prints[0])
-	for i, p := range prints[1:] {
+	m := report.NewMemory(kind, count, footprints[0])
+	for i, p := range footprints[1:] {
 		m.Add(r.sides[i+1].Name, p)
 	}
 	r.report.Memory = append(r.report.Memory, m)
 	return nil
 }
 
-func (r *run) before(ctx context.Context, s *side, f *report.Footprint, what string) error {
-	if err := r.wait(ctx, what+": settling", r.cfg.Settle); err != nil {
+func (r *run) measureBefore(ctx context.Context, s *side, f *report.Footprint, label string) error {
+	if err := r.wait(ctx, label+": settling", r.cfg.Settle); err != nil {
 		return err
 	}
 	m, err := s.Memory()
@@ -152,8 +152,8 @@ func (r *run) before(ctx context.Context, s *side, f *report.Footprint, what str
 	return err
 }
 
-func (r *run) after(ctx context.Context, s *side, f *report.Footprint, what string) error {
-	if err := r.wait(ctx, what+": settling", r.cfg.Settle); err != nil {
+func (r *run) measureAfter(ctx context.Context, s *side, f *report.Footprint, label string) error {
+	if err := r.wait(ctx, label+": settling", r.cfg.Settle); err != nil {
 		return err
 	}
 	m, err := s.Memory()
@@ -161,8 +161,8 @@ func (r *run) after(ctx context.Context, s *side, f *report.Footprint, what stri
 	return err
 }
 
-func (r *run) wait(ctx context.Context, what string, d time.Duration) error {
-	return r.progress.during(what, func() error {
+func (r *run) wait(ctx context.Context, label string, d time.Duration) error {
+	return r.progress.during(label, func() error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -201,12 +201,12 @@ func ping(c net.Conn) error {
 	if _, err := io.WriteString(c, "*1\r\n$4\r\nPING\r\n"); err != nil {
 		return err
 	}
-	answer, err := bufio.NewReaderSize(c, 64).ReadString('\n')
+	reply, err := bufio.NewReaderSize(c, 64).ReadString('\n')
 	if err != nil {
 		return err
 	}
-	if answer != "+PONG\r\n" {
-		return fmt.Errorf("PING was answered %q", answer)
+	if reply != "+PONG\r\n" {
+		return fmt.Errorf("PING was answered %q", reply)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // refreshEvery is often enough to look alive and costs nothing.
-const refreshEvery = 250 * time.Millisecond
+const refreshInterval = 250 * time.Millisecond
 
 // progress tells a waiting person what is going on and how long it will take: on a
 // terminal one line that is written over, elsewhere a line whenever something is finished.
@@ -20,33 +20,33 @@ type progress struct {
 	requests atomic.Int64 // replied so far, by all rounds
 
 	total, done int           // measurements
-	took        time.Duration // by those that are done
-	each        time.Duration // what one is expected to take, 0: that is not known yet
+	elapsed     time.Duration // by those that are done
+	estimate    time.Duration // what one is expected to take, 0: that is not known yet
 }
 
 func newProgress(w io.Writer) *progress {
-	return &progress{w: w, terminal: terminal.Is(w)}
+	return &progress{w: w, terminal: terminal.IsTerminal(w)}
 }
 
 // plan says how many measurements there will be, and how long one takes, 0 if only the
 // first will tell.
-func (p *progress) plan(total int, each time.Duration) {
-	p.total, p.each = total, each
+func (p *progress) plan(total int, estimate time.Duration) {
+	p.total, p.estimate = total, estimate
 	if total > 0 {
-		p.finished("%d measurements%s", total, p.left())
+		p.finished("%d measurements%s", total, p.remaining())
 	}
 }
 
 // step notes that a measurement is done, which took so long.
 func (p *progress) step(took time.Duration) {
 	p.done++
-	p.took += took
-	p.each = p.took / time.Duration(p.done)
+	p.elapsed += took
+	p.estimate = p.elapsed / time.Duration(p.done)
 }
 
 // left is how long the rest will take, as words after a comma.
-func (p *progress) left() string {
-	left := p.each * time.Duration(p.total-p.done)
+func (p *progress) remaining() string {
+	left := p.estimate * time.Duration(p.total-p.done)
 	switch {
 	case left < time.Second/2:
 		return ""
@@ -57,11 +57,11 @@ func (p *progress) left() string {
 }
 
 // where is the head of a line: the number of a measurement, and how long the rest takes.
-func (p *progress) where(n int) string {
+func (p *progress) prefix(n int) string {
 	if p.total == 0 || n > p.total {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d%s: ", n, p.total, p.left())
+	return fmt.Sprintf("%d of %d%s: ", n, p.total, p.remaining())
 }
 
 // lineStart goes to the beginning of the terminal's line and wipes it.
@@ -75,14 +75,14 @@ func (p *progress) show(format string, args ...any) {
 }
 
 // during shows what goes on while work runs, with the rate of replies.
-func (p *progress) during(what string, work func() error) error {
+func (p *progress) during(label string, work func() error) error {
 	if !p.terminal {
 		return work()
 	}
 	ended, shown := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(shown)
-		p.refresh(p.where(p.done+1)+what, ended)
+		p.refresh(p.prefix(p.done+1)+label, ended)
 	}()
 	err := work()
 	close(ended)
@@ -90,11 +90,11 @@ func (p *progress) during(what string, work func() error) error {
 	return err
 }
 
-func (p *progress) refresh(what string, ended <-chan struct{}) {
-	tick := time.NewTicker(refreshEvery)
+func (p *progress) refresh(label string, ended <-chan struct{}) {
+	tick := time.NewTicker(refreshInterval)
 	defer tick.Stop()
 	begin, before := time.Now(), p.requests.Load()
-	p.show("%s", what)
+	p.show("%s", label)
 	for {
 		select {
 		case <-ended:
@@ -104,7 +104,7 @@ func (p *progress) refresh(what string, ended <-chan struct{}) {
 			if n := p.requests.Load() - before; n > 0 {
 				rate = fmt.Sprintf("  %.0f/s", float64(n)/now.Sub(begin).Seconds())
 			}
-			p.show("%s%s", what, rate)
+			p.show("%s%s", label, rate)
 		}
 	}
 }

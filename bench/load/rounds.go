@@ -15,12 +15,12 @@ import (
 const (
 	// calibration is how long the rounds last that find out how many requests
 	// redis-benchmark is to send, and calibrationRequests how many they begin with.
-	calibration         = 500 * time.Millisecond
+	calibrationTime     = 500 * time.Millisecond
 	calibrationRequests = 1000
 	calibrationGrowth   = 8
 	// busyCore is the share of a core above which a driver's thread is probably
 	// what limits the rate.
-	busyCore = 0.95
+	busyCoreThreshold = 0.95
 )
 
 // workload runs one workload at every pipeline.
@@ -34,7 +34,7 @@ func (r *run) workload(ctx context.Context, w workload.Workload) error {
 		}
 	}
 	for _, pipeline := range r.cfg.Pipelines {
-		if err := r.row(ctx, w, pipeline); err != nil {
+		if err := r.measureRow(ctx, w, pipeline); err != nil {
 			return err
 		}
 	}
@@ -43,7 +43,7 @@ func (r *run) workload(ctx context.Context, w workload.Workload) error {
 
 // prefill writes what a workload reads.
 func (r *run) prefill(ctx context.Context, s *side, w workload.Workload) error {
-	job, err := r.job(ctx, s, w, 1)
+	job, err := r.newJob(ctx, s, w, 1)
 	if err != nil {
 		return err
 	}
@@ -51,19 +51,19 @@ func (r *run) prefill(ctx context.Context, s *side, w workload.Workload) error {
 	if fill == nil {
 		return nil
 	}
-	what := fmt.Sprintf("%s: prefilling the %s", w.Name, s.Name)
-	err = r.progress.during(what, func() error {
+	label := fmt.Sprintf("%s: prefilling the %s", w.Name, s.Name)
+	err = r.progress.during(label, func() error {
 		_, err := drive.Builtin{}.Prefill(ctx, job, *fill)
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
+		return fmt.Errorf("%s: %w", label, err)
 	}
 	return nil
 }
 
 // job is what is sent to a side. Slot-aware clients ask for the owners anew.
-func (r *run) job(ctx context.Context, s *side, w workload.Workload, pipeline int) (drive.Job, error) {
+func (r *run) newJob(ctx context.Context, s *side, w workload.Workload, pipeline int) (drive.Job, error) {
 	job := drive.Job{
 		Endpoints: s.Endpoints,
 		Workload:  w,
@@ -85,7 +85,7 @@ func (r *run) job(ctx context.Context, s *side, w workload.Workload, pipeline in
 		}
 	}
 	if s == r.sides[0] {
-		r.leave(job.Workload, job.Shape)
+		r.recordKeys(job.Workload, job.Shape)
 	}
 	var err error
 	if s.slotAware {
@@ -96,7 +96,7 @@ func (r *run) job(ctx context.Context, s *side, w workload.Workload, pipeline in
 
 // driver picks the driver of some jobs: the one that was asked for, if it can do
 // all of them, since figures of two drivers do not compare.
-func (r *run) driver(jobs []drive.Job) drive.Driver {
+func (r *run) chooseDriver(jobs []drive.Job) drive.Driver {
 	external := drive.RedisBenchmark{Path: r.cfg.RedisBenchmark}
 	if r.cfg.Driver != DriverRedisBenchmark {
 		return drive.Builtin{}
@@ -114,16 +114,16 @@ func (r *run) driver(jobs []drive.Job) drive.Driver {
 }
 
 // open opens a session on every side. The sessions must be closed.
-func (r *run) open(ctx context.Context, w workload.Workload, pipeline int) (drive.Driver, []drive.Session, error) {
+func (r *run) openSessions(ctx context.Context, w workload.Workload, pipeline int) (drive.Driver, []drive.Session, error) {
 	var jobs []drive.Job
 	for _, s := range r.sides {
-		job, err := r.job(ctx, s, w, pipeline)
+		job, err := r.newJob(ctx, s, w, pipeline)
 		if err != nil {
 			return nil, nil, err
 		}
 		jobs = append(jobs, job)
 	}
-	driver := r.driver(jobs)
+	driver := r.chooseDriver(jobs)
 	var sessions []drive.Session
 	for _, job := range jobs {
 		session, err := driver.Open(ctx, job)
@@ -143,15 +143,15 @@ func closeAll(sessions []drive.Session) {
 }
 
 // row measures one workload at one pipeline, the sides taking turns.
-func (r *run) row(ctx context.Context, w workload.Workload, pipeline int) error {
+func (r *run) measureRow(ctx context.Context, w workload.Workload, pipeline int) error {
 	begin := time.Now()
-	driver, sessions, err := r.open(ctx, w, pipeline)
+	driver, sessions, err := r.openSessions(ctx, w, pipeline)
 	if err != nil {
 		return err
 	}
 	defer closeAll(sessions)
 	name := fmt.Sprintf("%s P=%d", w.Name, pipeline)
-	limit, err := r.limit(ctx, driver, sessions[0], name, pipeline)
+	limit, err := r.roundLimit(ctx, driver, sessions[0], name, pipeline)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (r *run) row(ctx context.Context, w workload.Workload, pipeline int) error 
 			label = name + " warming up"
 		}
 		for i, s := range r.sides {
-			round, err := r.round(ctx, s, sessions[i], w, limit, label)
+			round, err := r.measureRound(ctx, s, sessions[i], w, limit, label)
 			if err != nil {
 				return err
 			}
@@ -178,13 +178,13 @@ func (r *run) row(ctx context.Context, w workload.Workload, pipeline int) error 
 	r.report.Rows = append(r.report.Rows, row)
 	r.noteBusyDriver(row)
 	r.progress.step(time.Since(begin))
-	r.measured(row)
+	r.printRow(row)
 	return nil
 }
 
 // measured tells of a row that is done.
-func (r *run) measured(row report.Row) {
-	line := fmt.Sprintf("%s%s P=%d: %.0f ops/s, CPU %.2f µs", r.progress.where(r.progress.done), row.Workload, row.Pipeline, row.Target.Median.OpsPerSecond, row.Target.Median.CPUMicros)
+func (r *run) printRow(row report.Row) {
+	line := fmt.Sprintf("%s%s P=%d: %.0f ops/s, CPU %.2f µs", r.progress.prefix(r.progress.done), row.Workload, row.Pipeline, row.Target.Median.OpsPerSecond, row.Target.Median.CPUMicros)
 	for _, p := range row.Peers {
 		line += fmt.Sprintf("; %s %.0f ops/s, CPU %.2f µs", p.Name, p.Median.OpsPerSecond, p.Median.CPUMicros)
 	}
@@ -192,7 +192,7 @@ func (r *run) measured(row report.Row) {
 }
 
 // round measures one round of one side.
-func (r *run) round(ctx context.Context, s *side, session drive.Session, w workload.Workload, limit drive.Limit, label string) (report.Round, error) {
+func (r *run) measureRound(ctx context.Context, s *side, session drive.Session, w workload.Workload, limit drive.Limit, label string) (report.Round, error) {
 	what := label + " " + s.Name
 	var out drive.Outcome
 	var cpu, own time.Duration
@@ -220,10 +220,10 @@ func (r *run) round(ctx context.Context, s *side, session drive.Session, w workl
 	if err != nil {
 		return report.Round{}, err
 	}
-	return roundOf(out, cpu, own, memory), nil
+	return newRound(out, cpu, own, memory), nil
 }
 
-func roundOf(out drive.Outcome, cpu, own time.Duration, memory target.Memory) report.Round {
+func newRound(out drive.Outcome, cpu, own time.Duration, memory target.Memory) report.Round {
 	return report.Round{
 		Requests:     out.Requests,
 		Seconds:      out.Elapsed.Seconds(),
@@ -240,7 +240,7 @@ func roundOf(out drive.Outcome, cpu, own time.Duration, memory target.Memory) re
 
 // limit is what ends each round. redis-benchmark cannot be told a time, so the
 // number of requests that fill it is found by rounds of growing size on the target.
-func (r *run) limit(ctx context.Context, driver drive.Driver, session drive.Session, name string, pipeline int) (drive.Limit, error) {
+func (r *run) roundLimit(ctx context.Context, driver drive.Driver, session drive.Session, name string, pipeline int) (drive.Limit, error) {
 	limit := drive.Limit{Requests: int64(r.cfg.Requests), Duration: r.cfg.Duration}
 	if limit.Requests > 0 || driver.Name() != DriverRedisBenchmark {
 		return limit, nil
@@ -255,7 +255,7 @@ func (r *run) limit(ctx context.Context, driver drive.Driver, session drive.Sess
 			if out.Elapsed <= 0 {
 				return errors.New("redis-benchmark reported a round of no time: give --requests")
 			}
-			if out.Elapsed >= min(calibration, r.cfg.Duration) {
+			if out.Elapsed >= min(calibrationTime, r.cfg.Duration) {
 				limit.Requests = max(1, int64(float64(out.Requests)*r.cfg.Duration.Seconds()/out.Elapsed.Seconds()))
 				return nil
 			}
@@ -277,7 +277,7 @@ func (r *run) noteBusyDriver(row report.Row) {
 		sides = append(sides, p.Side)
 	}
 	for _, side := range sides {
-		if side.Median.DriverCores >= busyCore*float64(r.cfg.Threads) {
+		if side.Median.DriverCores >= busyCoreThreshold*float64(r.cfg.Threads) {
 			r.note("%s P=%d: the load driver used %.2f cores with %d threads and may be the limit of ops/s; CPU per command is not touched by that",
 				row.Workload, row.Pipeline, side.Median.DriverCores, r.cfg.Threads)
 			return

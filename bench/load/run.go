@@ -38,14 +38,14 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 		return err
 	}
 
-	runErr := r.all(ctx)
-	swept := r.sweep(ctx)
+	runErr := r.runAll(ctx)
+	cleanupErr := r.deleteKeys(ctx)
 	r.progress.clear()
 	if runErr != nil && ctx.Err() == nil {
 		return runErr
 	}
-	if swept != nil {
-		r.note("%v: give --flush next time", swept)
+	if cleanupErr != nil {
+		r.note("%v: give --flush next time", cleanupErr)
 	}
 	r.report.Interrupted = ctx.Err() != nil
 	if err := r.report.WriteTable(stdout); err != nil {
@@ -63,7 +63,7 @@ type run struct {
 	progress *progress
 	sides    []*side           // the target first
 	started  []*target.Started // those of them that this run started
-	traces   []trace           // of the target
+	sent     []sentCommand     // of the target
 	stdout   io.Writer
 	report   report.Report
 }
@@ -82,7 +82,7 @@ func (r *run) attach(ctx context.Context) error {
 		return err
 	}
 	r.sides = []*side{{Group: t, slotAware: c.SlotAware, hashTags: c.HashTags}}
-	if err := readyForLoad(t, c.Flush); err != nil {
+	if err := requireEmpty(t, c.Flush); err != nil {
 		return err
 	}
 	for _, kind := range c.Peers {
@@ -94,15 +94,15 @@ func (r *run) attach(ctx context.Context) error {
 		Format:   report.FormatVersion,
 		Started:  time.Now(),
 		Machine:  report.Machine{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Go: runtime.Version()},
-		Settings: c.shown(),
+		Settings: c.redacted(),
 		Target:   describe(r.sides[0]),
 	}
 	for _, p := range r.sides[1:] {
 		r.report.Peers = append(r.report.Peers, describe(p))
 	}
 	for _, s := range r.sides {
-		if len(s.Silent) > 0 {
-			r.note("the CPU and memory of %v, which the %s names as members but which do not answer here, are not counted", s.Silent, s.Name)
+		if len(s.Unreachable) > 0 {
+			r.note("the CPU and memory of %v, which the %s names as members but which do not answer here, are not counted", s.Unreachable, s.Name)
 		}
 	}
 	return nil
@@ -162,7 +162,7 @@ func (r *run) startTroupe(ctx context.Context, path string) error {
 }
 
 // readyForLoad refuses to mix the load's keys with somebody's data.
-func readyForLoad(t *target.Group, flush bool) error {
+func requireEmpty(t *target.Group, flush bool) error {
 	if flush {
 		return nil
 	}
@@ -183,7 +183,7 @@ func describe(s *side) report.Server {
 }
 
 // shown is the configuration for the report.
-func (c Config) shown() Config {
+func (c Config) redacted() Config {
 	if c.Password != "" {
 		c.Password = "(given)"
 	}
@@ -202,7 +202,7 @@ func (r *run) detach() error {
 	return errors.Join(errs...)
 }
 
-func (r *run) all(ctx context.Context) error {
+func (r *run) runAll(ctx context.Context) error {
 	if r.cfg.WatchLatency {
 		return r.watch(ctx)
 	}
@@ -221,11 +221,11 @@ func (r *run) all(ctx context.Context) error {
 		}
 	}
 	rounds := time.Duration((r.cfg.Warmup + r.cfg.Rounds) * len(r.sides))
-	each := rounds * r.cfg.Duration
+	estimate := rounds * r.cfg.Duration
 	if r.cfg.Requests > 0 {
-		each = 0
+		estimate = 0
 	}
-	r.progress.plan(len(timed)*len(r.cfg.Pipelines), each)
+	r.progress.plan(len(timed)*len(r.cfg.Pipelines), estimate)
 	for _, w := range timed {
 		if err := r.workload(ctx, w); err != nil {
 			return err

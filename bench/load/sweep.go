@@ -14,36 +14,36 @@ import (
 
 // sweepTime is how long the deletion of a run's keys may take: a hundred million of them
 // are deleted in about two minutes.
-const sweepTime = 3 * time.Minute
+const deleteKeysTimeout = 3 * time.Minute
 
 // trace is a request that has written to the target, or may have.
-type trace struct {
+type sentCommand struct {
 	args     []string
 	shape    workload.Shape
 	standard bool // redis-benchmark may have sent it, in words of its own
 }
 
 // leave notes what a workload sends, so that its keys can be found again.
-func (r *run) leave(w workload.Workload, shape workload.Shape) {
+func (r *run) recordKeys(w workload.Workload, shape workload.Shape) {
 	requests := w.Request
 	if w.Prefill != nil {
 		requests = slices.Concat(requests, w.Prefill.Request)
 	}
 	for _, args := range requests {
-		r.traces = append(r.traces, trace{args, shape, w.Standard != "" && r.cfg.Driver == DriverRedisBenchmark})
+		r.sent = append(r.sent, sentCommand{args, shape, w.RedisBenchmarkTest != "" && r.cfg.Driver == DriverRedisBenchmark})
 	}
 }
 
 // sweep deletes the keys that this run has written to the target, and no others, so that
 // the next run finds the server as this one did. It does so also if ctx has ended.
-func (r *run) sweep(ctx context.Context) error {
-	if r.cfg.KeepKeys || len(r.traces) == 0 || r.cfg.TargetNodes > 0 {
+func (r *run) deleteKeys(ctx context.Context) error {
+	if r.cfg.KeepKeys || len(r.sent) == 0 || r.cfg.TargetNodes > 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sweepTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteKeysTimeout)
 	defer cancel()
 	keys := map[string]workload.Shape{}
-	for _, t := range r.traces {
+	for _, t := range r.sent {
 		names, err := r.sides[0].KeysOf(ctx, t.args)
 		if err != nil {
 			return fmt.Errorf("finding the keys of this run: %w", err)
@@ -67,7 +67,7 @@ func (r *run) sweep(ctx context.Context) error {
 
 // unlink deletes keys, or all that their names stand for.
 func (r *run) unlink(ctx context.Context, keys map[string]workload.Shape) error {
-	job, err := r.job(ctx, r.sides[0], workload.Workload{}, 1)
+	job, err := r.newJob(ctx, r.sides[0], workload.Workload{}, 1)
 	if err != nil {
 		return err
 	}

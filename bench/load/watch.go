@@ -13,14 +13,14 @@ import (
 
 // watched are the workloads of a steady load when all were asked for: a read that
 // notices lost keys, and a write.
-var watched = []string{"GET", "SET"}
+var defaultWatchWorkloads = []string{"GET", "SET"}
 
 // watch keeps a steady load up at the target and tells each second of it.
 func (r *run) watch(ctx context.Context) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
-	steady, err := r.steady(ctx)
+	steady, err := r.prepareSteady(ctx)
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func (r *run) watch(ctx context.Context) error {
 	}
 	r.report.Watch = w
 	r.progress.clear()
-	fmt.Fprintln(r.stdout, report.WatchHead())
+	fmt.Fprintln(r.stdout, report.WatchHeader())
 	own, begin := target.OwnCPU(), time.Now()
 	total, texts, err := steady.Run(ctx, func(s drive.Second) {
 		second := watchSecond(s)
@@ -43,15 +43,15 @@ func (r *run) watch(ctx context.Context) error {
 }
 
 // steady prepares the load: each workload's keys are written before it begins.
-func (r *run) steady(ctx context.Context) (*drive.Steady, error) {
-	timed, err := r.cfg.watched()
+func (r *run) prepareSteady(ctx context.Context) (*drive.Steady, error) {
+	timed, err := r.cfg.watchWorkloads()
 	if err != nil {
 		return nil, err
 	}
 	s := &drive.Steady{Rate: r.cfg.Rate, Duration: r.cfg.Duration}
 	filled := map[string]bool{}
 	for _, w := range timed {
-		job, err := r.job(ctx, r.sides[0], w, r.cfg.Pipelines[0])
+		job, err := r.newJob(ctx, r.sides[0], w, r.cfg.Pipelines[0])
 		if err != nil {
 			return nil, err
 		}
@@ -69,10 +69,10 @@ func (r *run) steady(ctx context.Context) (*drive.Steady, error) {
 }
 
 // watched are the workloads of a steady load, which its clients take in turns.
-func (c Config) watched() ([]workload.Workload, error) {
+func (c Config) watchWorkloads() ([]workload.Workload, error) {
 	for _, name := range c.Workloads {
 		if name == "all" {
-			c.Workloads = watched
+			c.Workloads = defaultWatchWorkloads
 			break
 		}
 	}

@@ -10,30 +10,30 @@ import (
 // arbiter stands for the catalog: it never fails, hears the heartbeats of nodes over
 // the network, says who is down, and where shards are. Its directories reach nodes
 // late, and each at its own time.
-type arbiter struct {
+type controlPlane struct {
 	w               *World
 	topo            directory.Topology
 	acked           []int64 // by number: when a heartbeat was acknowledged last
 	moves           uint64
 	lastIncarnation directory.IncarnationID
-	run             map[directory.IncarnationID]*process // all that there were
-	real            *agreement                           // what stands behind it in a whole world, else nil
-	exchange        *exchange                            // that is under way, nil: none
+	processes       map[directory.IncarnationID]*process // all that there were
+	catalog         *realCatalog                         // what stands behind it in a whole world, else nil
+	switchover      *simpleSwitchover                    // that is under way, nil: none
 }
 
 // found makes the cluster of all nodes, with the shards spread evenly.
-func (a *arbiter) bootstrap() {
+func (a *controlPlane) bootstrap() {
 	a.topo = directory.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
-	a.acked, a.run = make([]int64, len(a.w.nodes)), map[directory.IncarnationID]*process{}
+	a.acked, a.processes = make([]int64, len(a.w.nodes)), map[directory.IncarnationID]*process{}
 	for _, n := range a.w.nodes[1:] {
 		a.topo.Members = append(a.topo.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Capabilities: directory.Capabilities{DiskID: n.p.dataDirID()}})
-		a.acked[n.number], a.run[a.lastIncarnation] = a.w.now, n.p
+		a.acked[n.number], a.processes[a.lastIncarnation] = a.w.now, n.p
 	}
 	for i := range a.topo.Assignments {
 		a.topo.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(1 + i%a.w.o.Nodes), Epoch: 1, SinceEpoch: 1}
 	}
-	if a.w.o.Whole {
-		a.real = newAgreement(a.w)
+	if a.w.o.RealCatalog {
+		a.catalog = newRealCatalog(a.w)
 	}
 	for _, n := range a.w.nodes[1:] {
 		for _, o := range a.w.nodes[1:] {
@@ -41,44 +41,44 @@ func (a *arbiter) bootstrap() {
 				n.p.connect(o.p)
 			}
 		}
-		n.p.follow(a.copyFor(n.number))
-		n.p.lease.Acked(n.p.beat(), a.topo.Epoch)
-		if a.w.o.Replicated || a.w.o.Whole {
+		n.p.applyTopology(a.topologyFor(n.number))
+		n.p.lease.Acked(n.p.nextHeartbeat(), a.topo.Epoch)
+		if a.w.o.Replicated || a.w.o.RealCatalog {
 			n.p.log.Flush() // else its partner, or its disk, would not know of its shards
-			n.p.drive.bootstrap()
+			n.p.driver.bootstrap()
 		}
 	}
 }
 
-func (a *arbiter) nextIncarnation() directory.IncarnationID {
+func (a *controlPlane) nextIncarnation() directory.IncarnationID {
 	a.lastIncarnation++
 	a.topo.LastIncarnationID = a.lastIncarnation
 	return a.lastIncarnation
 }
 
 // copyFor returns the directory as a node gets it.
-func (a *arbiter) copyFor(n directory.MemberNumber) *directory.Topology {
+func (a *controlPlane) topologyFor(n directory.MemberNumber) *directory.Topology {
 	d := a.topo
 	d.Self, d.Members, d.Assignments = n, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	return &d
 }
 
 // changed makes a new directory known.
-func (a *arbiter) changed() {
+func (a *controlPlane) publish() {
 	a.topo.Epoch++
-	a.announce()
+	a.broadcast()
 }
 
-func (a *arbiter) announce() {
+func (a *controlPlane) broadcast() {
 	for _, n := range a.w.machines() {
 		if n.p != nil {
-			a.tell(n.p, a.copyFor(n.number), a.lag())
+			a.sendTopology(n.p, a.topologyFor(n.number), a.lag())
 		}
 	}
 }
 
 // lag is how late a directory reaches a node.
-func (a *arbiter) lag() int64 {
+func (a *controlPlane) lag() int64 {
 	if a.w.chance(a.w.o.Faults.Lag) {
 		a.w.Stats.Late++
 		return a.w.between(0, 2000)
@@ -86,26 +86,26 @@ func (a *arbiter) lag() int64 {
 	return a.w.between(1, 100)
 }
 
-func (a *arbiter) tell(p *process, d *directory.Topology, ms int64) {
+func (a *controlPlane) sendTopology(p *process, d *directory.Topology, ms int64) {
 	a.w.after(ms, func() {
 		switch {
 		case p.dead:
-		case a.w.net.cut(0, p.number), p.isolated():
-			a.tell(p, d, a.w.between(20, 200))
+		case a.w.net.isCut(0, p.number), p.isolated():
+			a.sendTopology(p, d, a.w.between(20, 200))
 		default:
-			p.run(func() { p.follow(d) })
+			p.run(func() { p.applyTopology(d) })
 		}
 	})
 }
 
 // heartbeat takes one of a process, and answers it.
-func (a *arbiter) heartbeat(p *process, seq uint64) {
+func (a *controlPlane) heartbeat(p *process, seq uint64) {
 	m := a.topo.Member(p.number)
 	switch {
-	case a.real != nil:
-		a.real.heartbeat(p, seq)
+	case a.catalog != nil:
+		a.catalog.heartbeat(p, seq)
 		return
-	case p.deposed:
+	case p.superseded:
 		a.w.net.send(0, p.number, func() { p.run(func() { p.node.crash(a.w.delay()) }) }) // it starts anew
 		return
 	case p.incarnation < m.Incarnation:
@@ -117,7 +117,7 @@ func (a *arbiter) heartbeat(p *process, seq uint64) {
 		a.w.Stats.Ups++
 		a.w.trace("node %d is up", p.number)
 		m.State, m.Since, a.acked[p.number] = directory.Up, a.w.now, a.w.now
-		a.changed()
+		a.publish()
 		return
 	}
 	a.acked[p.number] = a.w.now
@@ -128,7 +128,7 @@ func (a *arbiter) heartbeat(p *process, seq uint64) {
 }
 
 // join takes a node back whose process was started again: its shards are empty, but for what its disk has.
-func (a *arbiter) join(m *directory.Member, p *process) {
+func (a *controlPlane) join(m *directory.Member, p *process) {
 	if a.w.o.Replicated && m.Incarnation != 0 {
 		a.failOver(m) // whose last process has ended
 	}
@@ -137,7 +137,7 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 		a.topo.PreviousIncarnations = append(slices.Clone(a.topo.PreviousIncarnations), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	}
 	m.IncarnationID = a.nextIncarnation()
-	a.run[m.IncarnationID] = p
+	a.processes[m.IncarnationID] = p
 	m.Incarnation, m.State, m.Since = p.incarnation, directory.Up, a.w.now
 	a.acked[p.number] = a.w.now
 	for i := range a.topo.Assignments {
@@ -146,18 +146,18 @@ func (a *arbiter) join(m *directory.Member, p *process) {
 			assigned.MoveTarget, assigned.MoveID = 0, 0
 		}
 		if assigned.Primary == p.number {
-			if assigned.Epoch++; !p.has(i, assigned) {
+			if assigned.Epoch++; !p.hasShard(i, assigned) {
 				assigned.SinceEpoch, assigned.SourceMoveID, assigned.LostAt, assigned.PromotedFrom = assigned.Epoch, 0, a.w.now, 0
 			}
 		}
 	}
-	a.changed()
+	a.publish()
 }
 
 // tick finds out who is down.
-func (a *arbiter) tick() {
-	if a.real != nil {
-		a.real.tick()
+func (a *controlPlane) tick() {
+	if a.catalog != nil {
+		a.catalog.tick()
 		return
 	}
 	for i := range a.topo.Members {
@@ -166,7 +166,7 @@ func (a *arbiter) tick() {
 			a.w.Stats.Downs++
 			a.w.trace("node %d is down", m.Number)
 			m.State, m.Since = directory.Down, a.w.now
-			a.changed()
+			a.publish()
 		}
 		if a.w.o.Replicated && m.State == directory.Down && m.Incarnation != 0 {
 			a.failOver(m)
@@ -179,7 +179,7 @@ func (a *arbiter) tick() {
 
 // unsettled tells that a shard moves, or a node is not up or not in its newest
 // incarnation.
-func (a *arbiter) unsettled() bool {
+func (a *controlPlane) unsettled() bool {
 	for i := range a.topo.Assignments {
 		if a.topo.Assignments[i].MoveTarget != 0 {
 			return true
@@ -194,41 +194,41 @@ func (a *arbiter) unsettled() bool {
 }
 
 // move begins to move a shard.
-func (a *arbiter) move() {
+func (a *controlPlane) startMove() {
 	i := a.w.rng.IntN(len(a.topo.Assignments))
-	to := a.w.someNode().number
+	to := a.w.randomNode().number
 	assigned := &a.topo.Assignments[i]
 	from := a.topo.Member(assigned.Primary)
-	if a.exchange != nil || to == assigned.Primary || assigned.MoveTarget != 0 || a.topo.Member(to).State != directory.Up || from.State != directory.Up {
+	if a.switchover != nil || to == assigned.Primary || assigned.MoveTarget != 0 || a.topo.Member(to).State != directory.Up || from.State != directory.Up {
 		return
 	}
-	if a.w.o.Faults.Second > 0 && a.real.state.MoveReducesReplication(a.real.state.ByNumber(from.Number), a.real.state.ByNumber(to)) {
+	if a.w.o.Faults.DoubleFailure > 0 && a.catalog.state.MoveReducesReplication(a.catalog.state.ByNumber(from.Number), a.catalog.state.ByNumber(to)) {
 		return // as in the product; in other worlds no node fails before all have their copies
 	}
-	if a.real != nil {
-		a.real.commit(catalog.NewMoveBegin(i, assigned.Epoch, memberID(to)))
+	if a.catalog != nil {
+		a.catalog.commit(catalog.NewMoveBegin(i, assigned.Epoch, memberID(to)))
 		return
 	}
 	a.w.Stats.Moves++
 	a.moves++
 	assigned.MoveTarget, assigned.MoveID = to, a.moves
-	a.changed()
+	a.publish()
 }
 
 // end asks for the switch to the target of a move, or to give the move up.
-func (a *arbiter) end(p *process, m *move, commit bool) {
+func (a *controlPlane) proposeMoveEnd(p *process, m *move, commit bool) {
 	switch {
-	case a.real == nil:
+	case a.catalog == nil:
 		a.w.net.send(p.number, 0, func() { a.endMove(m.shard, m.id, commit) })
 	case commit:
-		a.real.propose(p, catalog.NewMoveCommit(m.shard, m.id), nil)
+		a.catalog.propose(p, catalog.NewMoveCommit(m.shard, m.id), nil)
 	default:
-		a.real.propose(p, catalog.NewMoveAbort(m.shard, m.id), nil)
+		a.catalog.propose(p, catalog.NewMoveAbort(m.shard, m.id), nil)
 	}
 }
 
 // endMove is the switch to the target of a move, or gives the move up.
-func (a *arbiter) endMove(shard int, move uint64, commit bool) bool {
+func (a *controlPlane) endMove(shard int, move uint64, commit bool) bool {
 	assigned := &a.topo.Assignments[shard]
 	if assigned.MoveTarget == 0 || assigned.MoveID != move || commit && a.topo.Member(assigned.MoveTarget).State == directory.Down {
 		return false
@@ -240,6 +240,6 @@ func (a *arbiter) endMove(shard int, move uint64, commit bool) bool {
 		assigned.SinceEpoch, assigned.SourceMoveID, assigned.PromotedFrom = assigned.Epoch, move, 0
 	}
 	assigned.MoveTarget, assigned.MoveID = 0, 0
-	a.changed()
+	a.publish()
 	return true
 }

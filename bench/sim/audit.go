@@ -19,10 +19,10 @@ import (
 // not end before what was safe, and checkpoints and log must give each shard the digest that it had at that position.
 
 // audits is how often the disk of a running process is read, in a driveTick.
-const audits = 0.02
+const auditRate = 0.02
 
 // truth has the digests of a node's shards at the ends of the log's frames, in their order. A shard in which a saga has locks has none.
-type truth []digest
+type digestHistory []digest
 
 type digest struct {
 	position uint64
@@ -31,24 +31,24 @@ type digest struct {
 }
 
 // note adds the digests that the shards have now.
-func (t *truth) note(d *drive) {
+func (t *digestHistory) record(d *storeDriver) {
 	for i, s := range d.p.shards {
-		if s != nil && !s.engine.Closed() && !s.engine.AnyLocked() && !slices.Contains(d.unsecured, i) {
+		if s != nil && !s.engine.Closed() && !s.engine.AnyLocked() && !slices.Contains(d.uncheckpointed, i) {
 			*t = append(*t, digest{d.p.last(), i, digestOf(s.engine.KS)})
 		}
 	}
 }
 
 // cut forgets what was after a position, as the log goes on from there in another way.
-func (t *truth) cut(position uint64) {
+func (t *digestHistory) truncate(position uint64) {
 	*t = slices.DeleteFunc(*t, func(d digest) bool { return d.position > position })
 }
 
 // digestOf returns the sum of the digests of all slots that have keys.
 func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 	var slots []int
-	for i := range briefs { // Scan leaves out keys whose time has come
-		slots = append(slots, int(slot.Of([]byte(brief(i)))))
+	for i := range expiringKeys { // Scan leaves out keys whose time has come
+		slots = append(slots, int(slot.Of([]byte(expiringKey(i)))))
 	}
 	for db := range usedDatabases {
 		ks.Scan(db, 0, 1<<40, func(r data.Ref) { slots = append(slots, int(slot.Of(ks.Arena.Key(r)))) })
@@ -74,46 +74,46 @@ func load(image *disk.Memory) (found *persist.Restored, end uint64, err error) {
 }
 
 // audit reads the disk as a crash would leave it now, or a loss of power, or with a flipped bit.
-func (d *drive) audit() {
+func (d *storeDriver) audit() {
 	p, always := d.p, d.faults.Policy == persist.Always
 	switch how := p.w.rng.IntN(3); {
 	case how == 0:
-		d.examine(p.node.disk.AfterProcessExit(), p.written, "as it is")
+		d.verifyImage(p.node.disk.AfterProcessExit(), p.written, "as it is")
 	case how == 1 && always:
-		d.examine(d.outage(), p.written, "without power")
+		d.verifyImage(d.powerLossImage(), p.written, "without power")
 	case how == 1:
-		d.examine(d.outage(), 0, "without power")
+		d.verifyImage(d.powerLossImage(), 0, "without power")
 	case always:
-		d.flip(d.files.vouched)
+		d.verifyBitFlip(d.files.durableBound)
 	default:
-		d.flip(0)
+		d.verifyBitFlip(0)
 	}
 }
 
 // examine reads a disk, whose log must not end before a position, and returns where it does.
-func (d *drive) examine(image *disk.Memory, least uint64, how string) (end uint64) {
+func (d *storeDriver) verifyImage(image *disk.Memory, minimum uint64, how string) (end uint64) {
 	p := d.p
 	names, _ := image.List()
 	found, end, err := load(image)
 	if err != nil {
 		p.w.fail("the disk of node %d cannot be read %s: %v; it has %v", p.number, how, err, names)
-		return least
+		return minimum
 	}
-	d.compare(found, end, least, how)
+	d.compare(found, end, minimum, how)
 	return end
 }
 
 // compare holds what was found on a disk against the truth, and closes it.
-func (d *drive) compare(found *persist.Restored, end, least uint64, how string) {
+func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, how string) {
 	p, w := d.p, d.p.w
 	defer found.Close()
 	if found.TruncatedBytes > 0 {
 		w.Stats.Torn++
 	}
-	if end < least {
-		w.fail("the log of node %d ends at %d %s, and was safe up to %d", p.number, end, how, least)
+	if end < minimum {
+		w.fail("the log of node %d ends at %d %s, and was safe up to %d", p.number, end, how, minimum)
 	}
-	for _, want := range p.node.truth {
+	for _, want := range p.node.digests {
 		if want.position != end {
 			continue
 		}
@@ -125,7 +125,7 @@ func (d *drive) compare(found *persist.Restored, end, least uint64, how string) 
 }
 
 // outage returns what a loss of power leaves of the disk.
-func (d *drive) outage() *disk.Memory {
+func (d *storeDriver) powerLossImage() *disk.Memory {
 	left := d.p.node.disk.AfterPowerLoss(d.p.w.rng.Uint64())
 	for _, h := range d.files.holes {
 		if b, err := left.ReadFile(h.name); err == nil {
@@ -138,7 +138,7 @@ func (d *drive) outage() *disk.Memory {
 
 // flip reads the disk with a flipped bit in a segment or a checkpoint. The store must report that, or find the right data. It may take
 // the bit for a torn end only in frames of which no later one says that they were durable.
-func (d *drive) flip(least uint64) {
+func (d *storeDriver) verifyBitFlip(minimum uint64) {
 	w, image := d.p.w, d.p.node.disk.AfterProcessExit()
 	names, _ := image.List()
 	names = slices.DeleteFunc(names, func(name string) bool { return !isSegment(name) && !isCheckpoint(name) })
@@ -155,16 +155,16 @@ func (d *drive) flip(least uint64) {
 		w.Stats.Flips++
 	case err != nil:
 		w.fail("node %d does not report byte %d of %s as damage: %v", d.p.number, at, name, err)
-	case d.left(found, end):
+	case d.lostShardRemoval(found, end):
 		found.Close()
 	default:
-		d.compare(found, end, least, fmt.Sprintf("with a flipped bit in byte %d of %s", at, name))
+		d.compare(found, end, minimum, fmt.Sprintf("with a flipped bit in byte %d of %s", at, name))
 	}
 }
 
 // left tells whether the flipped bit has cut off the record which says that a shard has left. The store removes a shard's checkpoint after that record.
-func (d *drive) left(found *persist.Restored, end uint64) bool {
-	return found.TruncatedBytes > 0 && slices.ContainsFunc(d.p.node.truth, func(was digest) bool {
+func (d *storeDriver) lostShardRemoval(found *persist.Restored, end uint64) bool {
+	return found.TruncatedBytes > 0 && slices.ContainsFunc(d.p.node.digests, func(was digest) bool {
 		_, has := found.Shards[was.shard]
 		return was.position == end && !has && d.p.shard(was.shard).engine.Closed()
 	})

@@ -13,10 +13,10 @@ import (
 )
 
 // base is what a process's coordinator.Coordinators stand on.
-type base struct{ p *process }
+type simRuntime struct{ p *process }
 
 // Do implements coordinator.Base.
-func (b base) Do(t *engine.Task) {
+func (b simRuntime) Do(t *engine.Task) {
 	if b.p.dead {
 		t.Result = engine.Waiting
 		return
@@ -25,17 +25,17 @@ func (b base) Do(t *engine.Task) {
 	if !s.idle() {
 		own := t.CloneForSend()
 		t.Result = engine.Waiting
-		s.take(func() { s.carryOut(own) })
+		s.enqueue(func() { s.runTask(own) })
 		return
 	}
-	s.carryOut(t)
+	s.runTask(t)
 }
 
 // Run implements coordinator.Base.
-func (b base) RunOnShard(shard int, f func(*engine.Engine)) {
+func (b simRuntime) RunOnShard(shard int, f func(*engine.Engine)) {
 	b.p.after(b.p.w.delay(), func() {
 		s := b.p.shard(shard)
-		s.take(func() {
+		s.enqueue(func() {
 			if !s.engine.Closed() {
 				f(s.engine)
 			}
@@ -44,28 +44,28 @@ func (b base) RunOnShard(shard int, f func(*engine.Engine)) {
 }
 
 // Spawn implements coordinator.Base.
-func (b base) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
+func (b simRuntime) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
-func (b base) Spawn(s coordinator.Saga) {
+func (b simRuntime) Spawn(s coordinator.Saga) {
 	tell := func(message any) {
 		b.p.after(0, func() {
 			if !s.Ended() {
-				b.p.turn(func() { s.Handle(message) })
+				b.p.runCoordinator(func() { s.Handle(message) })
 			}
 		})
 	}
-	b.p.after(b.p.w.delay(), func() { b.p.turn(func() { s.Start(tell) }) })
+	b.p.after(b.p.w.delay(), func() { b.p.runCoordinator(func() { s.Start(tell) }) })
 }
 
 // Log implements coordinator.Base.
-func (b base) Log() *changelog.Log { return b.p.log }
+func (b simRuntime) Log() *changelog.Log { return b.p.log }
 
 // Now implements coordinator.Base.
-func (b base) Now() int64 { return b.p.clock() }
+func (b simRuntime) Now() int64 { return b.p.clock() }
 
 // Panicked implements coordinator.Base.
-func (b base) OnPanic(id engine.SagaID, p any) {
-	if p != any(crash{}) {
+func (b simRuntime) OnPanic(id engine.SagaID, p any) {
+	if p != any(injectedPanic{}) {
 		panic(p)
 	}
 	b.p.w.Stats.Panics++
@@ -73,7 +73,7 @@ func (b base) OnPanic(id engine.SagaID, p any) {
 }
 
 // Began implements coordinator.Base.
-func (b base) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64) {
+func (b simRuntime) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64) {
 	w, o := b.p.w, b.p.submitted[call]
 	switch len(tickets) {
 	case 0:
@@ -82,11 +82,11 @@ func (b base) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64) {
 		o = b.p.tickets[tickets[0]]
 		if g := o.batch; g != nil { // which has failed, or left this call out
 			i := slices.Index(g.members, o)
-			o.apart = i < len(g.calls.Ends) && g.calls.Ends[i] == saga.RunSeparately
+			o.excluded = i < len(g.calls.Ends) && g.calls.Ends[i] == saga.RunSeparately
 		}
 		o.batch = nil
-		if o.moment != nil {
-			w.unhappened(o) // what it has read when it left its event loop counts for nothing
+		if o.point != nil {
+			w.retractEffect(o) // what it has read when it left its event loop counts for nothing
 		}
 	default:
 		w.Stats.Batches++
@@ -103,15 +103,15 @@ func (b base) OnBegin(id engine.SagaID, call *saga.Call, tickets []uint64) {
 }
 
 // crash is what ends a coordinator in the middle of its work.
-type crash struct{}
+type injectedPanic struct{}
 
 // turn runs a turn of a coordinator, which may crash in it.
-func (p *process) turn(f func()) {
-	was := p.inTurn
-	p.inTurn = true
+func (p *process) runCoordinator(f func()) {
+	was := p.inCoordinator
+	p.inCoordinator = true
 	defer func() {
-		p.inTurn = was
-		if c := recover(); c != nil && c != any(crash{}) {
+		p.inCoordinator = was
+		if c := recover(); c != nil && c != any(injectedPanic{}) {
 			panic(c)
 		} // else it was not a coordinator that has crashed, and what it has sent is lost
 	}()
@@ -119,14 +119,14 @@ func (p *process) turn(f func()) {
 }
 
 // arrow is a place where a coordinator may crash, or its node.
-func (p *process) arrow() {
+func (p *process) crashPoint() {
 	w := p.w
-	if !p.inTurn || p.dead {
+	if !p.inCoordinator || p.dead {
 		return
 	}
-	w.arrows++
+	w.crashPoints++
 	switch {
-	case w.arrows == w.o.CrashAt && w.o.CrashNode:
+	case w.crashPoints == w.o.CrashAt && w.o.CrashNode:
 		w.after(0, func() { p.node.crashOf(p) })
 		if w.o.CrashAll {
 			w.after(0, func() {
@@ -136,43 +136,43 @@ func (p *process) arrow() {
 			})
 		}
 		p.dead = true // nothing else comes out of it
-		panic(crash{})
-	case w.arrows == w.o.CrashAt || w.chance(w.o.Faults.Panic):
-		panic(crash{})
+		panic(injectedPanic{})
+	case w.crashPoints == w.o.CrashAt || w.chance(w.o.Faults.Panic):
+		panic(injectedPanic{})
 	}
 }
 
 // links are the other nodes as a process reaches them, and the event loop that drives the
 // sagas of its clients.
-type links struct{ p *process }
+type peerLinks struct{ p *process }
 
 // Order implements coordinator.Peers and coordinator.Driver: the order travels as bytes, and
 // what is known at once comes back.
-func (l links) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
+func (l peerLinks) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
 	p := l.p
 	s := p.connTo(to)
 	if s == nil || p.dead {
 		return false
 	}
-	p.w.sent(o)
+	p.w.countRequest(o)
 	b := wire.AppendSagaRequest(nil, o)
-	l.post(s, len(b), func() { l.arrived(s, b) })
-	p.arrow()
+	l.post(s, len(b), func() { l.handleRequest(s, b) })
+	p.crashPoint()
 	return true
 }
 
 // post sends a frame on a stream that this process has opened, once its log is safe. take runs at the other end, when that reads it.
-func (l links) post(s *peerConn, size int, take func()) {
+func (l peerLinks) post(s *peerConn, size int, handle func()) {
 	p := l.p
 	s.gated += size
 	p.gate(p.last(), func() {
 		s.gated -= size
-		p.w.net.send(p.number, s.to.number, func() { s.to.run(func() { s.served.read(size, take) }) })
+		p.w.net.send(p.number, s.to.number, func() { s.to.run(func() { s.remoteEnd.read(size, handle) }) })
 	})
 }
 
 // arrived takes an order at the other end of a stream.
-func (l links) arrived(s *peerConn, b []byte) {
+func (l peerLinks) handleRequest(s *peerConn, b []byte) {
 	p := l.p
 	parsed, err := wire.ParseSagaRequest(slices.Clone(b), p.env.Table)
 	if err != nil {
@@ -187,15 +187,15 @@ func (l links) arrived(s *peerConn, b []byte) {
 	parsed.Now = to.clock()
 	if a := to.sagas.HandleRequest(parsed); a != nil {
 		b := wire.AppendSagaResponse(nil, a)
-		s.served.send(to, len(b), written{from, to.last()}, output{to.last(), func() {
+		s.remoteEnd.send(to, len(b), logRange{from, to.last()}, output{to.last(), func() {
 			p.w.net.send(to.number, p.number, func() { p.run(func() { p.handleResponse(b) }) })
 		}})
 	}
-	spoil(parsed)
+	scribble(parsed)
 }
 
 // spoil makes an order what its memory may be from now on.
-func spoil(o *engine.SagaRequest) {
+func scribble(o *engine.SagaRequest) {
 	for i := range o.Work {
 		w := &o.Work[i]
 		for _, s := range w.Steps {
@@ -213,7 +213,7 @@ func spoil(o *engine.SagaRequest) {
 }
 
 // Answer implements coordinator.Peers.
-func (l links) SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool {
+func (l peerLinks) SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool {
 	s := l.p.connTo(to)
 	if s == nil {
 		return false
@@ -230,27 +230,27 @@ func (p *process) handleResponse(b []byte) {
 		p.w.fail("an answer does not come through: %v", err)
 		return
 	}
-	p.turn(func() { p.sagas.HandleResponseOn(p, parsed) })
+	p.runCoordinator(func() { p.sagas.HandleResponseOn(p, parsed) })
 }
 
 // RemoveWaiter implements coordinator.Peers.
-func (l links) RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
-	return l.at(to, shard, db, key, func(e *engine.Engine, k *keyspace.Key) { e.RemoveSagaWaiter(k, id) })
+func (l peerLinks) RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
+	return l.sendKeyOp(to, shard, db, key, func(e *engine.Engine, k *keyspace.Key) { e.RemoveSagaWaiter(k, id) })
 }
 
 // Unwatch implements coordinator.Peers.
-func (l links) Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool {
-	return l.at(to, shard, db, key, (*engine.Engine).Unwatch)
+func (l peerLinks) Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool {
+	return l.sendKeyOp(to, shard, db, key, (*engine.Engine).Unwatch)
 }
 
-func (l links) at(to directory.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key)) bool {
+func (l peerLinks) sendKeyOp(to directory.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key)) bool {
 	s := l.p.connTo(to)
 	if s == nil {
 		return false
 	}
-	l.p.w.net.once(l.p.number, to, func() {
+	l.p.w.net.sendOnce(l.p.number, to, func() {
 		s.to.run(func() {
-			base{s.to}.RunOnShard(shard, func(e *engine.Engine) {
+			simRuntime{s.to}.RunOnShard(shard, func(e *engine.Engine) {
 				var k keyspace.Key
 				e.KS.Key(&k, db, key)
 				f(e, &k)
@@ -261,23 +261,23 @@ func (l links) at(to directory.MemberNumber, shard, db int, key []byte, f func(*
 }
 
 // Suspected implements coordinator.Peers.
-func (l links) Suspected(to directory.MemberNumber) bool { return l.p.suspected[to] }
+func (l peerLinks) Suspected(to directory.MemberNumber) bool { return l.p.suspected[to] }
 
 // Reachable implements coordinator.Peers.
-func (l links) Reachable(to directory.MemberNumber) bool { return l.p.connTo(to) != nil }
+func (l peerLinks) Reachable(to directory.MemberNumber) bool { return l.p.connTo(to) != nil }
 
 // Post implements coordinator.Driver.
-func (l links) Post(f func()) { l.p.after(l.p.w.delay(), func() { l.p.turn(f) }) }
+func (l peerLinks) Post(f func()) { l.p.after(l.p.w.delay(), func() { l.p.runCoordinator(f) }) }
 
 // Done implements coordinator.Driver.
-func (l links) Done(ticket uint64, out []byte) {
+func (l peerLinks) Done(ticket uint64, out []byte) {
 	o := l.p.tickets[ticket]
 	delete(l.p.tickets, ticket)
 	l.p.replied(o, string(out))
 	if o.batch == nil || o == o.batch.members[len(o.batch.members)-1] {
-		l.p.arrow()
+		l.p.crashPoint()
 	}
 }
 
 // On implements coordinator.Driver.
-func (l links) IsLoop(loop any) bool { return loop == any(l.p) }
+func (l peerLinks) IsLoop(loop any) bool { return loop == any(l.p) }

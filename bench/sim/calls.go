@@ -9,36 +9,36 @@ import (
 
 // Few keys of each kind, so that calls meet.
 const (
-	accounts = 5
-	pointers = 2
-	lists    = 3
-	sets     = 3
-	texts    = 3
-	briefs   = 3 // which end after a while
+	accounts     = 5
+	pointers     = 2
+	lists        = 3
+	sets         = 3
+	texts        = 3
+	expiringKeys = 3 // which end after a while
 )
 
 // account is worth startBalance before the first transfer, as it is not there then.
-func (c *client) account() string { return fmt.Sprint("account", c.w.rng.IntN(accounts)) }
-func (c *client) pointer() string { return fmt.Sprint("pointer", c.w.rng.IntN(pointers)) }
-func (c *client) list() string    { return fmt.Sprint("list", c.w.rng.IntN(lists)) }
-func (c *client) set() string     { return fmt.Sprint("set", c.w.rng.IntN(sets)) }
-func (c *client) text() string    { return fmt.Sprint("text", c.w.rng.IntN(texts)) }
-func (c *client) brief() string   { return brief(c.w.rng.IntN(briefs)) }
-func (c *client) number() string  { return strconv.Itoa(c.w.rng.IntN(10)) }
+func (c *client) account() string     { return fmt.Sprint("account", c.w.rng.IntN(accounts)) }
+func (c *client) pointer() string     { return fmt.Sprint("pointer", c.w.rng.IntN(pointers)) }
+func (c *client) list() string        { return fmt.Sprint("list", c.w.rng.IntN(lists)) }
+func (c *client) set() string         { return fmt.Sprint("set", c.w.rng.IntN(sets)) }
+func (c *client) text() string        { return fmt.Sprint("text", c.w.rng.IntN(texts)) }
+func (c *client) expiringKey() string { return expiringKey(c.w.rng.IntN(expiringKeys)) }
+func (c *client) number() string      { return strconv.Itoa(c.w.rng.IntN(10)) }
 
-func brief(i int) string { return fmt.Sprint("brief", i) }
+func expiringKey(i int) string { return fmt.Sprint("brief", i) }
 
 // tag is a value that nobody else writes.
-func (c *client) tag() string {
-	c.w.tags++
-	return fmt.Sprint("v", c.w.tags)
+func (c *client) uniqueValue() string {
+	c.w.values++
+	return fmt.Sprint("v", c.w.values)
 }
 
 func (c *client) side() string { return []string{"LEFT", "RIGHT"}[c.w.rng.IntN(2)] }
 
 // follow moves money from the account that a pointer names: a key that nobody
 // knows before the script runs.
-const follow = `
+const pointerScript = `
 local from = redis.call('GET', KEYS[1])
 if not from then return redis.call('SET', KEYS[1], ARGV[1]) end
 redis.call('DECRBY', from, ARGV[2])
@@ -47,7 +47,7 @@ redis.call('SET', KEYS[1], ARGV[1])
 return {from, redis.call('GET', from), redis.call('GET', ARGV[1])}`
 
 // kinds are the random calls, each as often as its weight.
-var kinds = []struct {
+var callKinds = []struct {
 	weight int
 	make   func(c *client) *op
 }{
@@ -61,30 +61,30 @@ var kinds = []struct {
 	{5, (*client).moveElement},
 	{4, (*client).onSets},
 	{8, (*client).onOneKey},
-	{8, (*client).onBriefs},
-	{5, (*client).declared},
+	{8, (*client).onExpiringKeys},
+	{5, (*client).declaredScript},
 	{3, (*client).sorted},
 }
 
 // company are those of which most can be carried out with others.
-var company = []func(c *client) *op{(*client).transfer, (*client).readAll, (*client).onBriefs, (*client).onBriefs}
+var batchableCalls = []func(c *client) *op{(*client).transfer, (*client).readAll, (*client).onExpiringKeys, (*client).onExpiringKeys}
 
 func (c *client) random() *op {
 	switch {
 	case c.w.ledger != nil:
 		return c.w.ledger.next(c)
-	case c.w.o.Brief && c.w.rng.IntN(3) > 0:
-		return c.onBriefs()
+	case c.w.o.ExpiringKeys && c.w.rng.IntN(3) > 0:
+		return c.onExpiringKeys()
 	case c.at.batcher.Pending() && c.w.rng.IntN(2) == 0:
-		return company[c.w.rng.IntN(len(company))](c)
+		return batchableCalls[c.w.rng.IntN(len(batchableCalls))](c)
 	}
 	for {
 		n := 0
-		for _, k := range kinds {
+		for _, k := range callKinds {
 			n += k.weight
 		}
 		n = c.w.rng.IntN(n)
-		for _, k := range kinds {
+		for _, k := range callKinds {
 			if n -= k.weight; n < 0 {
 				if o := k.make(c); o.args[0][0] == '~' || c.w.o.Setup.has(o.args[0]) {
 					return o
@@ -122,27 +122,27 @@ func (c *client) watched() *op {
 }
 
 // widen locks one key first and then, with it, all.
-const widen = `redis.call('INCR', KEYS[1]); return redis.call('DBSIZE')`
+const widenScript = `redis.call('INCR', KEYS[1]); return redis.call('DBSIZE')`
 
 func (c *client) script() *op {
 	if c.w.rng.IntN(8) == 0 {
-		return &op{args: []string{"EVAL", widen, "1", c.account()}}
+		return &op{args: []string{"EVAL", widenScript, "1", c.account()}}
 	}
-	return &op{args: []string{"EVAL", follow, "1", c.pointer(), c.account(), c.number()}}
+	return &op{args: []string{"EVAL", pointerScript, "1", c.pointer(), c.account(), c.number()}}
 }
 
 // Scripts that declare their keys. The first two run in a workspace to their end; the third
 // pushes what blocked clients wait for; the last finds a key that it has not declared
 // after it has written.
 const (
-	pay = `
+	payScript = `
 local left = redis.call('DECRBY', KEYS[1], ARGV[1])
 redis.call('INCRBY', KEYS[2], ARGV[1])
 if left < 0 then redis.call('SET', KEYS[3], ARGV[2]) end
 return {left, redis.call('GET', KEYS[2]), redis.call('GET', KEYS[3])}`
-	look = `return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])}`
-	push = `return {redis.call('RPUSH', KEYS[1], ARGV[1]), redis.call('LPUSH', KEYS[2], ARGV[2])}`
-	seek = `
+	readScript          = `return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])}`
+	pushScript          = `return {redis.call('RPUSH', KEYS[1], ARGV[1]), redis.call('LPUSH', KEYS[2], ARGV[2])}`
+	undeclaredKeyScript = `
 redis.call('DECRBY', KEYS[1], ARGV[2])
 redis.call('SET', KEYS[2], ARGV[3])
 local n = redis.call('INCRBY', ARGV[1], ARGV[2])
@@ -150,13 +150,13 @@ redis.call('APPEND', KEYS[2], n)
 return {n, redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])}`
 )
 
-func (c *client) declared() *op {
+func (c *client) declaredScript() *op {
 	return c.pick(
-		[]string{"EVAL", pay, "3", c.account(), c.account(), c.text(), c.number(), c.tag()},
-		[]string{"EVAL", pay, "3", c.account(), c.account(), c.text(), c.number(), c.tag()},
-		[]string{"EVAL_RO", look, "2", c.account(), c.text()},
-		[]string{"EVAL", push, "2", c.list(), c.list(), c.tag(), c.tag()},
-		[]string{"EVAL", seek, "2", c.account(), c.text(), c.account(), c.number(), c.tag()},
+		[]string{"EVAL", payScript, "3", c.account(), c.account(), c.text(), c.number(), c.uniqueValue()},
+		[]string{"EVAL", payScript, "3", c.account(), c.account(), c.text(), c.number(), c.uniqueValue()},
+		[]string{"EVAL_RO", readScript, "2", c.account(), c.text()},
+		[]string{"EVAL", pushScript, "2", c.list(), c.list(), c.uniqueValue(), c.uniqueValue()},
+		[]string{"EVAL", undeclaredKeyScript, "2", c.account(), c.text(), c.account(), c.number(), c.uniqueValue()},
 	)
 }
 
@@ -186,8 +186,8 @@ func (c *client) readAll() *op {
 func (c *client) writeTexts() *op {
 	a, b := c.text(), c.text()
 	return c.pick(
-		[]string{"MSET", a, c.tag(), b, c.tag()},
-		[]string{"MSETNX", a, c.tag(), b, c.tag()},
+		[]string{"MSET", a, c.uniqueValue(), b, c.uniqueValue()},
+		[]string{"MSETNX", a, c.uniqueValue(), b, c.uniqueValue()},
 		[]string{"MGET", a, b, c.account()},
 		[]string{"RENAME", a, b},
 		[]string{"RENAMENX", a, b},
@@ -213,7 +213,7 @@ func (c *client) moveElement() *op {
 		[]string{"BLPOP", a, b, "0"},
 		[]string{"LMPOP", "2", a, b, c.side()},
 		[]string{saga.ExecName},
-	).fill(c, []string{"RPUSH", a, c.tag(), c.tag()}, []string{"LPUSH", b, c.tag()})
+	).fill(c, []string{"RPUSH", a, c.uniqueValue(), c.uniqueValue()}, []string{"LPUSH", b, c.uniqueValue()})
 }
 
 // fill gives an EXEC its queue.
@@ -240,10 +240,10 @@ func (c *client) onOneKey() *op {
 	return c.pick(
 		[]string{"GET", c.account()},
 		[]string{"INCRBY", c.account(), "0"},
-		[]string{"SET", c.text(), c.tag()},
+		[]string{"SET", c.text(), c.uniqueValue()},
 		[]string{"GET", c.text()},
-		[]string{"RPUSH", c.list(), c.tag()},
-		[]string{"RPUSH", c.list(), c.tag()},
+		[]string{"RPUSH", c.list(), c.uniqueValue()},
+		[]string{"RPUSH", c.list(), c.uniqueValue()},
 		[]string{"LPOP", c.list()},
 		[]string{"LRANGE", c.list(), "0", "-1"},
 		[]string{"SADD", c.set(), c.number()},
@@ -253,32 +253,32 @@ func (c *client) onOneKey() *op {
 
 // span is how long a brief key lives, in milliseconds: about as long as a saga that
 // reads it, or some calls.
-func (c *client) span() string {
+func (c *client) ttl() string {
 	return fmt.Sprint(c.w.between(1, []int64{10, 100, 1000}[c.w.rng.IntN(3)]))
 }
 
-func (c *client) onBriefs() *op {
+func (c *client) onExpiringKeys() *op {
 	if c.w.o.Disks { // a crash may forget that a key has ended
 		return c.writeTexts()
 	}
-	a, b := c.brief(), c.brief()
+	a, b := c.expiringKey(), c.expiringKey()
 	switch c.w.rng.IntN(6) {
 	case 0:
-		return &op{args: []string{saga.ExecName}, queue: [][]string{{"SET", a, c.tag(), "PX", c.span()}, {"SET", b, c.tag(), "PX", c.span()}}}
+		return &op{args: []string{saga.ExecName}, queue: [][]string{{"SET", a, c.uniqueValue(), "PX", c.ttl()}, {"SET", b, c.uniqueValue(), "PX", c.ttl()}}}
 	case 1:
 		return &op{args: []string{saga.ExecName}, queue: [][]string{{"GET", a}, {"GET", b}, {"GET", c.text()}}[c.w.rng.IntN(4):]}
 	case 2, 3:
-		return c.pick([]string{"MGET", brief(0), brief(1), brief(2)}, []string{"EXISTS", a, b}, []string{"TOUCH", a, b, c.text()})
+		return c.pick([]string{"MGET", expiringKey(0), expiringKey(1), expiringKey(2)}, []string{"EXISTS", a, b}, []string{"TOUCH", a, b, c.text()})
 	}
 	return c.pick(
-		[]string{"SET", a, c.tag(), "PX", c.span()},
-		[]string{"SET", a, c.tag(), "PX", c.span()},
-		[]string{"GETEX", a, "PX", c.span()},
-		[]string{"PEXPIRE", a, c.span()},
+		[]string{"SET", a, c.uniqueValue(), "PX", c.ttl()},
+		[]string{"SET", a, c.uniqueValue(), "PX", c.ttl()},
+		[]string{"GETEX", a, "PX", c.ttl()},
+		[]string{"PEXPIRE", a, c.ttl()},
 		[]string{"PERSIST", a},
 		[]string{"GET", a},
 		[]string{"UNLINK", a, b},
-		[]string{"MSET", a, c.tag(), b, c.tag()},
-		[]string{"MSET", a, c.tag(), b}, // which is an error
+		[]string{"MSET", a, c.uniqueValue(), b, c.uniqueValue()},
+		[]string{"MSET", a, c.uniqueValue(), b}, // which is an error
 	)
 }

@@ -18,7 +18,7 @@ type op struct {
 	// watch is the call by which the client began to watch, for EXEC.
 	watch   *op
 	watches []saga.Watch // that it gave
-	again   bool         // a blocked call runs once more
+	resumed bool         // a blocked call runs once more
 	now     int64        // by its node's clock
 	began   int64        // by the true clock
 	epochs  []uint64     // of shards, as its node knew them when it began
@@ -26,20 +26,20 @@ type op struct {
 	waits   bool         // the gateway knows that the client waits
 	batching
 
-	moment  *moment // not nil once it has taken effect
-	replied bool
-	text    string // the reply
-	blocked bool   // the reply is that the client waits
-	undone  bool   // the reply is that nothing was done
-	unsure  bool   // the reply is that it is unknown what was done
+	point    *historyEntry // not nil once it has taken effect
+	replied  bool
+	text     string // the reply
+	blocked  bool   // the reply is that the client waits
+	noEffect bool   // the reply is that nothing was done
+	unknown  bool   // the reply is that it is unknown what was done
 }
 
 // grouping is what an op has to do with groups.
 type batching struct {
-	members []*op       // of a group, which has no client
-	calls   *saga.Batch // of a group
-	batch   *op         // of which it is a member
-	apart   bool        // its group has left it out, see saga.Apart
+	members  []*op       // of a group, which has no client
+	calls    *saga.Batch // of a group
+	batch    *op         // of which it is a member
+	excluded bool        // its group has left it out, see saga.Apart
 }
 
 func (o *op) String() string {
@@ -51,18 +51,18 @@ func (o *op) String() string {
 
 // client makes calls one after the other, to the gateway of one node after the other.
 type client struct {
-	w     *World
-	index int
-	left  int
-	at    *process // that it is connected to
-	op    *op      // under way
-	watch *op      // the last one, for the next EXEC
-	claim *claim   // while it is blocked
+	w         *World
+	index     int
+	remaining int
+	at        *process     // that it is connected to
+	op        *op          // under way
+	watch     *op          // the last one, for the next EXEC
+	wait      *blockedWait // while it is blocked
 }
 
 // next makes the next call.
 func (c *client) next() {
-	if c.left == 0 {
+	if c.remaining == 0 {
 		c.w.done++
 		return
 	}
@@ -73,7 +73,7 @@ func (c *client) next() {
 		c.w.after(c.w.between(10, 100), c.next)
 		return
 	}
-	c.left--
+	c.remaining--
 	c.w.Stats.Ops++
 	o := c.random()
 	c.begin(o)
@@ -82,7 +82,7 @@ func (c *client) next() {
 // connect looks for a node that is there. Clients like company.
 func (c *client) connect() {
 	c.at = nil
-	n := c.w.someNode()
+	n := c.w.randomNode()
 	if c.w.rng.IntN(2) == 0 {
 		if other := c.w.clients[c.w.rng.IntN(len(c.w.clients))]; other.at != nil {
 			n = other.at.node
@@ -97,7 +97,7 @@ func (c *client) connect() {
 func (c *client) begin(o *op) {
 	o.client, o.at, o.began = c, c.at, c.w.now
 	c.op = o
-	take := func() {
+	handle := func() {
 		if c.op != o {
 			return
 		}
@@ -110,26 +110,26 @@ func (c *client) begin(o *op) {
 		}
 		if !o.at.serving() {
 			c.w.Stats.Fenced++
-			o.undone = true
-			o.answer("-"+string(errFenced)+"\r\n", false)
+			o.noEffect = true
+			o.reply("-"+string(errFenced)+"\r\n", false)
 			return
 		}
 		o.at.submit(o, c.w.call(o, info))
 	}
-	o.at.after(c.w.delay(), func() { c.connTo(o.at).read(0, take) })
-	c.hurry(o, c.w.now+c.w.o.ReplyTimeout)
+	o.at.after(c.w.delay(), func() { c.connTo(o.at).read(0, handle) })
+	c.watchDeadline(o, c.w.now+c.w.o.ReplyTimeout)
 }
 
 // hurry looks at a time whether the client still waits. What its node is paused for
 // does not count.
-func (c *client) hurry(o *op, at int64) {
+func (c *client) watchDeadline(o *op, at int64) {
 	c.w.after(at-c.w.now, func() {
 		switch {
-		case c.op != o || c.claim != nil || o.at.dead:
+		case c.op != o || c.wait != nil || o.at.dead:
 		case o.at.node.pausedUntil+c.w.o.ReplyTimeout > at:
-			c.hurry(o, o.at.node.pausedUntil+c.w.o.ReplyTimeout)
+			c.watchDeadline(o, o.at.node.pausedUntil+c.w.o.ReplyTimeout)
 		default:
-			c.w.stuck("too long")
+			c.w.reportStuck("too long")
 		}
 	})
 }
@@ -166,7 +166,7 @@ func toArgs(words []string) [][]byte {
 // call makes what a gateway submits.
 func (w *World) call(o *op, info *command.Info) *saga.Call {
 	call := &saga.Call{
-		Cmd: info, Args: toArgs(o.args), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{}, Resumed: o.again,
+		Cmd: info, Args: toArgs(o.args), Now: o.now, Out: &reply.Writer{Proto: reply.RESP2}, Local: connection{}, Resumed: o.resumed,
 	}
 	for _, q := range o.queue {
 		call.Queue = append(call.Queue, saga.Queued{Cmd: w.infoOf(q), Args: toArgs(q)})
@@ -181,7 +181,7 @@ func (w *World) call(o *op, info *command.Info) *saga.Call {
 }
 
 // answer is the reply to o, or that it is blocked.
-func (o *op) answer(text string, blocked bool) {
+func (o *op) reply(text string, blocked bool) {
 	c := o.client
 	if o.replied {
 		c.w.fail("answered twice: %v", o)
@@ -189,31 +189,31 @@ func (o *op) answer(text string, blocked bool) {
 	}
 	o.replied, o.text, o.blocked = true, text, blocked
 	if l := c.w.ledger; l != nil {
-		l.of[o].answered = c.w.now
+		l.of[o].repliedAt = c.w.now
 	}
-	c.w.trace("answered %s: %v", strip(text), o)
+	c.w.trace("answered %s: %v", oneLine(text), o)
 	switch {
-	case o.undone:
+	case o.noEffect:
 		c.w.Stats.Failed++
-	case o.unsure:
+	case o.unknown:
 		c.w.Stats.Unknown++
 	}
 	if blocked || o.at.dead || c.at != o.at {
 		return
 	}
-	if o.args[0] == saga.WatchName && !o.undone && !o.unsure {
+	if o.args[0] == saga.WatchName && !o.noEffect && !o.unknown {
 		o.watches = watchesOf(o.args, text)
 		c.watch = o
 	}
-	c.over()
+	c.finishCall()
 }
 
 // over goes on with the next call, after the watches of an EXEC have ended.
-func (c *client) over() {
+func (c *client) finishCall() {
 	if w := c.op.watch; w != nil && w.at == c.at {
 		c.at.sagas.Unwatch(w.watches)
 	}
-	c.op, c.claim = nil, nil
+	c.op, c.wait = nil, nil
 	c.w.after(c.w.delay()+c.w.rng.Int64N(c.w.o.Think+1), c.next)
 }
 
@@ -222,7 +222,7 @@ func (c *client) disconnected(p *process) {
 	if c.at != p {
 		return
 	}
-	c.at, c.watch, c.claim = nil, nil, nil
+	c.at, c.watch, c.wait = nil, nil, nil
 	if c.op != nil {
 		c.op = nil
 		c.w.after(c.w.between(1, 100), c.next)

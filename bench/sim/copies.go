@@ -19,16 +19,16 @@ import (
 
 // copied is what a process has to do with copies.
 type replicationState struct {
-	image     *disk.Memory // its log as its partner has it, nil: the process writes that still
-	deposed   bool         // another node has taken it over, so that nothing of it counts any more
-	promoted  map[directory.IncarnationID]*coordinator.RecoveredState
-	partners  []*replicaSender      // in a whole world, as are these:
-	replicas  map[*process]*replica // of the logs of others
-	cut       *uint64               // where its log ends for good, nil: nobody has taken that over
-	late      []lateCommit
-	promotion promotion
+	image       *disk.Memory // its log as its partner has it, nil: the process writes that still
+	superseded  bool         // another node has taken it over, so that nothing of it counts any more
+	promoted    map[directory.IncarnationID]*coordinator.RecoveredState
+	senders     []*replicaSender      // in a whole world, as are these:
+	replicas    map[*process]*replica // of the logs of others
+	logEnd      *uint64               // where its log ends for good, nil: nobody has taken that over
+	lateCommits []lateCommit
+	promotion   promotion
 	switchoverState
-	handed map[int]*disk.Memory // by shard: the log of who has handed it over
+	switchoverImages map[int]*disk.Memory // by shard: the log of who has handed it over
 }
 
 // lateCommit is one of a process that was taken over already. A holder's copy may still get it.
@@ -42,11 +42,11 @@ func (p *process) supersede() {
 	if p.image == nil {
 		p.image = p.node.disk.AfterProcessExit()
 	}
-	p.deposed = true
+	p.superseded = true
 }
 
 // partner gives each member that is up a partner that is.
-func (a *arbiter) assignReplicas() {
+func (a *controlPlane) assignReplicas() {
 	changed := false
 	for i := range a.topo.Members {
 		m, next := &a.topo.Members[i], directory.Replica{}
@@ -60,40 +60,40 @@ func (a *arbiter) assignReplicas() {
 		}
 	}
 	if changed {
-		a.changed()
+		a.publish()
 	}
 }
 
 // takeOver gives the shards of a member whose process has ended, or counts as such, to its partner.
-func (a *arbiter) failOver(m *directory.Member) {
-	heir, was := a.topo.Member(m.InSync[0].Member), a.run[m.IncarnationID]
-	if heir == nil || heir.State != directory.Up || heir.IncarnationID != m.InSync[0].IncarnationID || was == nil {
+func (a *controlPlane) failOver(m *directory.Member) {
+	successor, was := a.topo.Member(m.InSync[0].Member), a.processes[m.IncarnationID]
+	if successor == nil || successor.State != directory.Up || successor.IncarnationID != m.InSync[0].IncarnationID || was == nil {
 		return
 	}
 	a.w.Stats.Failovers++
-	a.w.trace("node %d takes over process %d of node %d", heir.Number, m.IncarnationID, m.Number)
+	a.w.trace("node %d takes over process %d of node %d", successor.Number, m.IncarnationID, m.Number)
 	was.supersede()
-	was.forget(was.written) // also if it lives on: a saga may run again at the heir
+	was.discardHistoryAfter(was.written) // also if it lives on: a saga may run again at the heir
 	for i := range a.topo.Assignments {
 		s := &a.topo.Assignments[i]
 		if s.Primary == m.Number || s.MoveTarget == m.Number {
 			s.MoveTarget, s.MoveID = 0, 0
 		}
 		if s.Primary == m.Number {
-			s.Primary, s.PromotedFrom = heir.Number, m.IncarnationID
+			s.Primary, s.PromotedFrom = successor.Number, m.IncarnationID
 			s.Epoch++
 		}
 	}
-	former := []directory.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: heir.Number, ResolvedAs: m.IncarnationID, SourceLog: m.IncarnationID}}
+	former := []directory.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: successor.Number, ResolvedAs: m.IncarnationID, SourceLog: m.IncarnationID}}
 	for _, f := range a.topo.PreviousIncarnations {
 		if f.Member == m.Number {
-			f.Member, f.SourceLog = heir.Number, m.IncarnationID
+			f.Member, f.SourceLog = successor.Number, m.IncarnationID
 		}
 		former = append(former, f)
 	}
 	a.topo.PreviousIncarnations = former
 	m.Incarnation, m.IncarnationID, m.InSync = 0, a.nextIncarnation(), [directory.MaxReplicationFactor - 1]directory.Replica{}
-	a.changed()
+	a.publish()
 }
 
 // read returns what another process's log has come to.
@@ -111,9 +111,9 @@ func (p *process) readLog(image *disk.Memory) *replay.State {
 
 // adopt makes a copy the shard's data. This node's partner has it at once.
 func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspace) {
-	if s.p.w.o.Whole { // or is filled
+	if s.p.w.o.RealCatalog { // or is filled
 		s.engine.Adopt(data, changelog.Promoted, s.p.clock())
-		s.p.drive.secure(s.index)
+		s.p.driver.markUncheckpointed(s.index)
 		return
 	}
 	s.p.log.LogShardData(s.index, assigned.Epoch, data)
@@ -126,18 +126,18 @@ func (p *process) recoveredState(of directory.IncarnationID) *coordinator.Recove
 		return r
 	}
 	var found *replay.State
-	if !p.w.o.Whole {
-		found = p.readLog(p.w.arbiter.run[of].image)
+	if !p.w.o.RealCatalog {
+		found = p.readLog(p.w.control.processes[of].image)
 	} else if found = p.promoteFrom(of); found == nil {
 		return nil
 	}
 	for i, a := range p.env.Topology.Load().Assignments {
-		if kept, ok := found.Shards[i]; ok && a.FromSwitchover() { // it was taken out of the copy
-			kept.KS.Close()
+		if retained, ok := found.Shards[i]; ok && a.FromSwitchover() { // it was taken out of the copy
+			retained.KS.Close()
 			delete(found.Shards, i)
 		}
 	}
-	p.w.Stats.Revived += len(found.Prepared)
+	p.w.Stats.Recovered += len(found.Prepared)
 	r, err := coordinator.NewRecoveredState(of, found)
 	if err != nil {
 		p.w.fail("node %d, process %d: %v", p.number, of, err)
@@ -155,13 +155,13 @@ func (p *process) recoveredState(of directory.IncarnationID) *coordinator.Recove
 // takeOver opens a shard with what a process of another node had; false: that had nothing.
 func (s *shardNode) openPromoted(assigned *directory.Assignment) bool {
 	p := s.p
-	kept := p.recoveredState(assigned.PromotedFrom).ClaimShard(s.index)
-	defer kept.Txns.ShardDone(s.index)
-	if kept.Data == nil || !assigned.Matches(kept.StoredShard) {
-		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.PromotedFrom, kept.StoredShard)
+	retained := p.recoveredState(assigned.PromotedFrom).ClaimShard(s.index)
+	defer retained.Txns.ShardDone(s.index)
+	if retained.Data == nil || !assigned.Matches(retained.StoredShard) {
+		p.w.fail("shard %d is lost with process %d, whose copy has it under %+v", s.index, assigned.PromotedFrom, retained.StoredShard)
 		return false
 	}
-	s.adopt(assigned, kept.Data)
-	s.restore(kept.Txns)
+	s.adopt(assigned, retained.Data)
+	s.restorePrepared(retained.Txns)
 	return true
 }

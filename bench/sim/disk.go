@@ -21,14 +21,14 @@ type storage struct {
 	store          *persist.Store            // nil: the node has no disk
 	log            *changelog.Log            // nil: likewise
 	written        uint64                    // position in the log
-	writes         bool                      // it will write what there is
+	writeScheduled bool                      // it will write what there is
 	changed        map[changelog.Saga]bool   // that have changed something; false: and are prepared, which is written
-	promised       map[changelog.Saga]uint64 // where the log says that they are prepared
+	preparedAt     map[changelog.Saga]uint64 // where the log says that they are prepared
 	recoveredTxns  *coordinator.RecoveredTxns
-	kept           map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
+	recovered      map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
 	waiting        []output
-	recoveryPoints *marks.Node // nil: there are no blackouts
-	drive          *drive      // nil: nothing is synced but for marks, and the disk never fails
+	recoveryPoints *marks.Node  // nil: there are no blackouts
+	driver         *storeDriver // nil: nothing is synced but for marks, and the disk never fails
 	replicationState
 }
 
@@ -46,26 +46,26 @@ func (s *storage) open(p *process) {
 	log := changelog.New()
 	log.EnablePatches(1) // also of the smallest collections, as here all are
 	o := persist.Options{FS: p.node.disk, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never}
-	s.drive = newDrive(p, &o)
+	s.driver = newStoreDriver(p, &o)
 	store, found, err := persist.Open(o)
 	if err != nil {
 		p.w.fail("node %d cannot read its disk: %v", p.number, err)
 		return
 	}
-	s.store, s.log, s.kept, s.changed = store, log, found.Shards, map[changelog.Saga]bool{}
-	s.promised = map[changelog.Saga]uint64{}
+	s.store, s.log, s.recovered, s.changed = store, log, found.Shards, map[changelog.Saga]bool{}
+	s.preparedAt = map[changelog.Saga]uint64{}
 	p.env.Log, s.written = log, s.log.Last()
 	if s.replicas = map[*process]*replica{}; p.w.ledger != nil {
 		s.recoveryPoints = p.newRecoveryNode()
 	}
-	s.drive.start()
+	s.driver.start()
 	s.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
-		if r.Commit(end); !p.w.o.Whole {
+		if r.Commit(end); !p.w.o.RealCatalog {
 			s.written = end
 		}
 		if err := changelog.Each(records, func(r *changelog.Record) error {
 			if r.Kind == changelog.Prepared {
-				s.changed[r.Saga], s.promised[r.Saga] = false, end-uint64(len(records)-r.End)
+				s.changed[r.Saga], s.preparedAt[r.Saga] = false, end-uint64(len(records)-r.End)
 			}
 			return nil
 		}); err != nil {
@@ -73,7 +73,7 @@ func (s *storage) open(p *process) {
 		}
 	})
 	for i := range found.Prepared {
-		p.w.Stats.Revived++
+		p.w.Stats.Recovered++
 		s.changed[found.Prepared[i].Saga] = false
 		p.w.trace("node %d: saga %d was prepared", p.number, found.Prepared[i].ID)
 	}
@@ -88,8 +88,8 @@ func (s *storage) close() {
 	if s.store == nil {
 		return
 	}
-	if s.drive != nil {
-		s.drive.stop()
+	if s.driver != nil {
+		s.driver.stop()
 	} else {
 		n.disk = n.disk.AfterProcessExit() // without what the store still writes
 	}
@@ -97,8 +97,8 @@ func (s *storage) close() {
 		s.p.image = n.disk
 	}
 	_ = s.store.Close()
-	for _, kept := range s.kept {
-		kept.KS.Close()
+	for _, retained := range s.recovered {
+		retained.KS.Close()
 	}
 	s.free()
 	for _, r := range s.replicas { // the order has no effect
@@ -126,18 +126,18 @@ func (s *storage) gate(after uint64, leave func()) {
 }
 
 // settle is called when something may have changed. It sees to it that the log is written, a little later.
-func (s *storage) settle() {
+func (s *storage) scheduleWrite() {
 	p := s.p
-	if s.log == nil || s.writes || s.log.Last() <= s.written {
+	if s.log == nil || s.writeScheduled || s.log.Last() <= s.written {
 		return
 	}
-	s.writes = true
+	s.writeScheduled = true
 	ms := p.w.delay()
-	if p.w.chance(slowWrites) {
-		ms = p.w.rng.Int64N(writeMost)
+	if p.w.chance(slowWriteRate) {
+		ms = p.w.rng.Int64N(maxWriteDelay)
 	}
 	p.after(ms, func() {
-		if s.writes = false; p.deposed && !p.w.o.Whole || p.node.replaced && !p.w.o.Replicated {
+		if s.writeScheduled = false; p.superseded && !p.w.o.RealCatalog || p.node.replaced && !p.w.o.Replicated {
 			return
 		}
 		s.log.Flush()
@@ -147,7 +147,7 @@ func (s *storage) settle() {
 
 // release lets the output go that need not wait any more.
 func (s *storage) release() {
-	if w := s.p.w; w.o.Whole {
+	if w := s.p.w; w.o.RealCatalog {
 		s.written = s.log.Committed()
 		w.checkInSyncReplicas()
 	}
@@ -156,18 +156,18 @@ func (s *storage) release() {
 	for _, o := range waiting {
 		s.gate(o.after, o.leave)
 	}
-	s.p.outlets.release(s.written)
+	s.p.conns.release(s.written)
 }
 
 const (
 	// slowWrites is how often records wait for up to writeMost milliseconds before they are written.
-	slowWrites = 0.1
-	writeMost  = 200
+	slowWriteRate = 0.1
+	maxWriteDelay = 200
 )
 
 // folder is the number of the node's folder, 0: it has no disk.
 func (s *storage) dataDirID() uint64 {
-	if s.drive != nil && s.p.w.o.Replicated { // each process has a new disk
+	if s.driver != nil && s.p.w.o.Replicated { // each process has a new disk
 		return s.p.incarnation<<16 | uint64(s.p.number)
 	}
 	if s.log == nil || s.p.w.o.Replicated {
@@ -177,64 +177,64 @@ func (s *storage) dataDirID() uint64 {
 }
 
 // has tells whether the disk has the data of a shard.
-func (s *storage) has(shard int, assigned *directory.Assignment) bool {
-	kept, ok := s.kept[shard]
-	return ok && assigned.Matches(directory.StoredShard{Shard: shard, Epoch: kept.Epoch, MoveID: kept.Move})
+func (s *storage) hasShard(shard int, assigned *directory.Assignment) bool {
+	retained, ok := s.recovered[shard]
+	return ok && assigned.Matches(directory.StoredShard{Shard: shard, Epoch: retained.Epoch, MoveID: retained.Move})
 }
 
 // revive opens a shard with what an earlier process had, if that is its data; false: it is not.
-func (s *shardNode) revive(assigned *directory.Assignment) bool {
+func (s *shardNode) openRecovered(assigned *directory.Assignment) bool {
 	p := s.p
-	if assigned.FromSwitchover() && p.w.o.Whole {
+	if assigned.FromSwitchover() && p.w.o.RealCatalog {
 		return s.openAfterSwitchover(assigned)
 	}
 	if assigned.FromSwitchover() {
-		return s.takeHanded(assigned)
+		return s.openFromImage(assigned)
 	}
 	if assigned.PromotedFrom != 0 {
 		return s.openPromoted(assigned)
 	}
-	kept, ok := p.kept[s.index]
+	retained, ok := p.recovered[s.index]
 	if !ok {
 		return false
 	}
-	its := p.has(s.index, assigned)
-	delete(p.kept, s.index)
+	its := p.hasShard(s.index, assigned)
+	delete(p.recovered, s.index)
 	defer p.recoveredTxns.ShardDone(s.index)
 	if !its {
-		kept.KS.Close()
+		retained.KS.Close()
 		return false
 	}
-	s.engine.Adopt(kept.KS, changelog.Retained, p.clock())
-	s.restore(p.recoveredTxns)
+	s.engine.Adopt(retained.KS, changelog.Retained, p.clock())
+	s.restorePrepared(p.recoveredTxns)
 	return true
 }
 
 // restore gives a shard its prepared sagas back.
-func (s *shardNode) restore(past *coordinator.RecoveredTxns) {
+func (s *shardNode) restorePrepared(txns *coordinator.RecoveredTxns) {
 	before, early := s.overdue(), s.earlyExpiries()
-	if err := past.RestoreShard(s.index, s.engine); err != nil {
+	if err := txns.RestoreShard(s.index, s.engine); err != nil {
 		s.p.w.fail("node %d, shard %d: %v", s.p.number, s.index, err)
 	}
-	if !s.p.deposed { // what those have set or deleted ends with them
-		s.lingering = slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(before, key) })
-		s.doomed = slices.DeleteFunc(before, func(key string) bool { return slices.Contains(s.lingering, key) })
+	if !s.p.superseded { // what those have set or deleted ends with them
+		s.overdueAtOpen = slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(before, key) })
+		s.overdueDeleted = slices.DeleteFunc(before, func(key string) bool { return slices.Contains(s.overdueAtOpen, key) })
 		s.early = early
 	}
 }
 
 // drop forgets a shard that an earlier process had, and another node has now.
 func (s *storage) drop(index int) {
-	if kept, ok := s.kept[index]; ok {
-		delete(s.kept, index)
-		kept.KS.Close()
+	if retained, ok := s.recovered[index]; ok {
+		delete(s.recovered, index)
+		retained.KS.Close()
 		s.p.shard(index).engine.Changelog().Close()
 		s.recoveredTxns.ShardDone(index)
 	}
 }
 
 // ran notes that a saga has run a task.
-func (s *storage) ran(t *engine.Task) {
+func (s *storage) noteTask(t *engine.Task) {
 	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
 	if _, known := s.changed[id]; s.log != nil && t.Wrote && !known {
 		s.changed[id] = true
@@ -242,48 +242,48 @@ func (s *storage) ran(t *engine.Task) {
 }
 
 // commits notes that a saga commits on a shard. If it was prepared, the others know too.
-func (s *storage) commits(t *engine.Task) {
+func (s *storage) noteCommit(t *engine.Task) {
 	o := s.p.w.calls[t.Saga]
 	id := changelog.Saga{ID: uint64(t.Saga), Attempt: t.Attempt}
 	switch wrote, known := s.changed[id]; {
-	case o == nil || o.moment == nil || o.attempt != t.Attempt:
+	case o == nil || o.point == nil || o.attempt != t.Attempt:
 	case !known && s.p.w.firstPreparer(id) != nil: // whoever takes over from this heir commits it too
 		was := s.p.w.firstPreparer(id)
-		o.moment.reads = o.waits
-		o.moment.depends(was, was.promised[id])
+		o.point.readOnly = o.waits
+		o.point.dependsOn(was, was.preparedAt[id])
 	case wrote || !known:
-		o.moment.reads = !wrote || o.waits // a place in a queue is not in the log
-		o.moment.depends(s.p, s.last())
+		o.point.readOnly = !wrote || o.waits // a place in a queue is not in the log
+		o.point.dependsOn(s.p, s.last())
 	default: // the only participant decides by itself, even if no partner has its promise yet
-		o.moment.reads = o.waits
-		o.moment.depends(s.p, s.promised[id])
+		o.point.readOnly = o.waits
+		o.point.dependsOn(s.p, s.preparedAt[id])
 	}
 }
 
 // depends notes that what happened at a moment is lost if the process crashes before it has written so much.
-func (m *moment) depends(p *process, after uint64) {
+func (m *historyEntry) dependsOn(p *process, after uint64) {
 	if p.log != nil && after > p.written {
 		m.at, m.after = p, after
 	}
 }
 
 // forget takes back what has happened beyond the end of the process's log. Nobody may have heard of it.
-func (s *storage) forget(end uint64) {
+func (s *storage) discardHistoryAfter(end uint64) {
 	p, w := s.p, s.p.w
-	kept := w.history[:0:0]
+	retained := w.history[:0:0]
 	for _, m := range w.history {
-		if m.at != p || m.after <= end || m.reads && m.op.replied && !m.op.undone {
-			kept = append(kept, m)
+		if m.at != p || m.after <= end || m.readOnly && m.op.replied && !m.op.noEffect {
+			retained = append(retained, m)
 			continue
 		}
-		w.Stats.Forgotten++
+		w.Stats.Discarded++
 		w.trace("is forgotten: %v", m.op)
 		if o := m.op; o != nil {
-			if o.replied && !o.unsure && !(o.undone && p.deposed) { // which may commit what its successor has said no to
+			if o.replied && !o.unknown && !(o.noEffect && p.superseded) { // which may commit what its successor has said no to
 				w.fail("its client has the reply, and it is not on the disk: %v", o)
 			}
-			o.moment = nil
+			o.point = nil
 		}
 	}
-	w.history = kept
+	w.history = retained
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Machines are the faults of whole worlds with disks.
-type Machines struct {
+type MachineFaults struct {
 	// Blackout is the probability in a faultTick that all machines lose their power.
 	Blackout float64
 	// Disk, if not nil, makes stores sync and make checkpoints, on disks that fail.
@@ -29,46 +29,46 @@ type DiskFaults struct {
 }
 
 // Drives count what stores have met.
-type Drives struct {
+type StoreStats struct {
 	// Rounds of checkpoints, crashes during one, processes that began with checkpoints, shards that were taken over and brought to the disk.
-	Rounds, Interrupted, Resumed, Secured int
+	Rounds, Interrupted, Resumed, PromotedCheckpoints int
 	// Writes that found no room, syncs that were slow or failed, segments that were written anew after that, losses of power, and log ends that were torn.
-	NoRoom, SlowSyncs, FailedSyncs, Rewritten, Outages, Torn int
+	DiskFull, SlowSyncs, FailedSyncs, Rewritten, PowerLosses, Torn int
 	// Shards that were read from a disk and compared with their digests, and flipped bits that were reported.
 	Digests, Flips int
 }
 
 const (
-	driveTick = 200
+	storeTick = 200
 	// segmentBytes and leastLog are so small that there are many segments and checkpoints.
-	segmentBytes, leastLog = 1500, 600
+	segmentBytes, minLogBytes = 1500, 600
 	// hastens is how often a process crashes at a step of its checkpoints, as a part of how often it does in a faultTick.
-	hastens = 0.03
+	checkpointCrashRate = 0.03
 	// troubleLimit is how long a store may refuse writes after the last fault of its disk. It tries checkpoints again after ten seconds.
-	troubleLimit = 30e3
+	storeRecoveryLimit = 30e3
 )
 
 // drive does for a process's store what gateway.storage and the store's goroutines do. Its methods may be called on nil, and do nothing then.
-type drive struct {
+type storeDriver struct {
 	jobs
-	faults    *DiskFaults
-	files     *files
-	stirred   bool
-	tending   bool  // a job runs tend, or is about to
-	due       bool  // a second has passed
-	saving    bool  // checkpoints are being made
-	unsecured []int // shards that were taken over, and are not on the disk yet
-	well      int64 // when last the store took writes, or its disk had a fault
+	faults         *DiskFaults
+	files          *faultyFS
+	woken          bool
+	maintaining    bool  // a job runs tend, or is about to
+	due            bool  // a second has passed
+	saving         bool  // checkpoints are being made
+	uncheckpointed []int // shards that were taken over, and are not on the disk yet
+	lastHealthy    int64 // when last the store took writes, or its disk had a fault
 }
 
 // newDrive returns the drive of a process that starts, and makes the options of its store use that.
-func newDrive(p *process, o *persist.Options) *drive {
+func newStoreDriver(p *process, o *persist.Options) *storeDriver {
 	if p.w.o.Faults.Disk == nil {
 		return nil
 	}
-	d := &drive{jobs: jobs{p: p}, faults: p.w.o.Faults.Disk, well: p.w.now}
+	d := &storeDriver{jobs: jobs{p: p}, faults: p.w.o.Faults.Disk, lastHealthy: p.w.now}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
-	d.files = newFiles(d)
+	d.files = newFaultyFS(d)
 	o.FS, o.Driver, o.Policy, o.SegmentSize = d.files, d, d.faults.Policy, segmentBytes
 	o.Outcomes = func() []changelog.Saga { return p.sagas.Outcomes() }
 	if p.w.ledger != nil {
@@ -81,7 +81,7 @@ func newDrive(p *process, o *persist.Options) *drive {
 }
 
 // start is called when the store is open.
-func (d *drive) start() {
+func (d *storeDriver) start() {
 	if d == nil {
 		return
 	}
@@ -90,15 +90,15 @@ func (d *drive) start() {
 		p.recoveryPoints.Catalog, p.recoveryPoints.Poll = d, d.poll
 	}
 	if p.w.o.Replicated {
-		p.node.truth = nil
+		p.node.digests = nil
 	}
-	p.node.truth.cut(p.last())
+	p.node.digests.truncate(p.last())
 	p.log.AddReader(func(r *changelog.Reader, _ []byte, end uint64) {
 		if r.Commit(end); end == p.last() && !p.dead {
-			p.node.truth.note(d)
+			p.node.digests.record(d)
 		}
 	})
-	p.every(driveTick, d.tick)
+	p.every(storeTick, d.tick)
 	p.every(1000, func() {
 		d.due = true
 		d.Wake()
@@ -106,7 +106,7 @@ func (d *drive) start() {
 }
 
 // found makes durable that the node has its first shards.
-func (d *drive) bootstrap() {
+func (d *storeDriver) bootstrap() {
 	if d != nil {
 		_ = d.p.store.Sync() // no disk fails outside a job
 		d.p.release()
@@ -114,7 +114,7 @@ func (d *drive) bootstrap() {
 }
 
 // job returns a function that runs f as a job.
-func (d *drive) job(f func()) func() {
+func (d *storeDriver) job(f func()) func() {
 	if d == nil {
 		return f
 	}
@@ -122,55 +122,55 @@ func (d *drive) job(f func()) func() {
 }
 
 // Stir implements persist.Driver.
-func (d *drive) Wake() {
-	if d.stirred = true; !d.tending {
-		d.tending = true
-		d.p.after(0, d.job(d.tend))
+func (d *storeDriver) Wake() {
+	if d.woken = true; !d.maintaining {
+		d.maintaining = true
+		d.p.after(0, d.job(d.maintain))
 	}
 }
 
 // tend does what the store's goroutine does when it wakes.
-func (d *drive) tend() {
-	for d.stirred && d.ctx.Err() == nil {
+func (d *storeDriver) maintain() {
+	for d.woken && d.ctx.Err() == nil {
 		due := d.due
-		d.stirred, d.due = false, false
+		d.woken, d.due = false, false
 		d.p.store.Maintain(due)
 	}
-	d.tending = false
+	d.maintaining = false
 }
 
 // tick begins checkpoints when they are due, and faults.
-func (d *drive) tick() {
+func (d *storeDriver) tick() {
 	p, w := d.p, d.p.w
 	if w.chance(d.faults.Full) {
-		d.files.fill(w.between(50, cutMost))
+		d.files.fill(w.between(50, maxCut))
 	}
-	if d.troubled() {
+	if d.refusesWrites() {
 		p.store.RetryWrites()
 		p.release()
 	}
-	if !d.troubled() || !p.joined() {
-		d.well = w.now
-	} else if w.now > max(d.well, p.node.pausedUntil)+troubleLimit {
+	if !d.refusesWrites() || !p.joined() {
+		d.lastHealthy = w.now
+	} else if w.now > max(d.lastHealthy, p.node.pausedUntil)+storeRecoveryLimit {
 		w.fail("node %d refuses writes, and its disk has been well for long: %+v", p.number, p.store.Stats())
 	}
 	switch {
 	case d.saving || !p.joined():
-	case p.store.CheckpointDue(100, leastLog):
-		d.spawn(d.round)
-	case len(d.unsecured) > 0:
-		d.spawn(d.secureSome)
+	case p.store.CheckpointDue(100, minLogBytes):
+		d.spawn(d.checkpointAll)
+	case len(d.uncheckpointed) > 0:
+		d.spawn(d.checkpointPromoted)
 	}
-	if w.chance(audits) {
+	if w.chance(auditRate) {
 		d.audit()
 	}
 }
 
 // troubled tells whether the store refuses writes.
-func (d *drive) troubled() bool { return d != nil && d.p.store.Full() }
+func (d *storeDriver) refusesWrites() bool { return d != nil && d.p.store.Full() }
 
 // round makes checkpoints of all shards.
-func (d *drive) round() {
+func (d *storeDriver) checkpointAll() {
 	p := d.p
 	var all []*shard.Handle
 	for i := range p.shards {
@@ -186,47 +186,47 @@ func (d *drive) round() {
 }
 
 // secure notes that a shard has opened with data that the log does not have.
-func (d *drive) secure(index int) {
+func (d *storeDriver) markUncheckpointed(index int) {
 	if d != nil {
-		d.unsecured = append(d.unsecured, index)
+		d.uncheckpointed = append(d.uncheckpointed, index)
 	}
 }
 
 // secureSome makes checkpoints of these.
-func (d *drive) secureSome() {
+func (d *storeDriver) checkpointPromoted() {
 	var some []*shard.Handle
-	for _, i := range d.unsecured {
+	for _, i := range d.uncheckpointed {
 		some = append(some, d.handle(i))
 	}
 	d.saving = true
 	if persist.CheckpointPromoted(d.ctx, d.p.store, some, nil) == nil {
-		d.p.w.Stats.Secured += len(some)
-		d.unsecured = d.unsecured[len(some):]
+		d.p.w.Stats.PromotedCheckpoints += len(some)
+		d.uncheckpointed = d.uncheckpointed[len(some):]
 	}
 	d.saving = false
 }
 
 // step is called before a job changes the disk. Time passes, in which the process may crash.
-func (d *drive) step() {
+func (d *storeDriver) step() {
 	if d.running == nil {
 		return
 	}
 	p, w := d.p, d.p.w
-	if d.saving && w.chance(hastens*w.o.Faults.Crash) {
+	if d.saving && w.chance(checkpointCrashRate*w.o.Faults.Crash) {
 		w.after(0, func() {
 			if !p.dead && p.node.mayFail() {
-				p.node.crash(w.between(50, downMost))
+				p.node.crash(w.between(50, maxDowntime))
 			}
 		})
 	}
-	if d.saving && w.chance(audits/10) {
+	if d.saving && w.chance(auditRate/10) {
 		d.audit()
 	}
 	d.wait(w.delay())
 }
 
 // crash leaves on the disk what the end of the process does, and returns where its log ends. That must not be before safe.
-func (d *drive) crash(safe uint64) (end uint64) {
+func (d *storeDriver) crash(safe uint64) (end uint64) {
 	if d == nil {
 		return safe
 	}
@@ -236,8 +236,8 @@ func (d *drive) crash(safe uint64) (end uint64) {
 	}
 	if w.chance(d.faults.Power) {
 		w.trace("node %d loses its power", n.number)
-		w.Stats.Outages++
-		n.disk = d.outage()
+		w.Stats.PowerLosses++
+		n.disk = d.powerLossImage()
 	}
-	return d.examine(n.disk.AfterProcessExit(), safe, "after its crash")
+	return d.verifyImage(n.disk.AfterProcessExit(), safe, "after its crash")
 }

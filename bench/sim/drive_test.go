@@ -20,7 +20,7 @@ var driveKinds = []worldKind{
 		driven(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Replicated, o.Think = true, 600 })},
 	{"marked checkpoints", 6, "Rounds Interrupted Resumed Blackouts Rewinds Forgotten SlowSyncs Torn Digests",
-		driven(Faults{Machines: Machines{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Double: 0.02},
+		driven(Faults{MachineFaults: MachineFaults{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Duplicate: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},
 }
 
@@ -45,7 +45,7 @@ func (k *worldKind) firstSeed() uint64 {
 func driven(f Faults, disks DiskFaults, change func(*Options)) func(seed uint64) Options {
 	f.Disk = &disks
 	return with(cluster(f), func(o *Options) {
-		o.Whole, o.Disks = true, true
+		o.RealCatalog, o.Disks = true, true
 		change(o)
 	})
 }

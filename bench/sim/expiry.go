@@ -14,35 +14,35 @@ import (
 // saga that saw it first is undone: others may have seen it too.
 
 // witness is told of the keys that end at a shard.
-type witness struct{ s *shardNode }
+type expiryObserver struct{ s *shardNode }
 
 // Expired implements keyspace.Events.
-func (h witness) Expired(k *keyspace.Key) {
+func (h expiryObserver) Expired(k *keyspace.Key) {
 	e, w := h.s.engine, h.s.p.w
 	e.Expired(k)
 	if e.Closed() {
 		return // it is a copy that nobody sees
 	}
 	name := string(k.Name)
-	if i := slices.Index(h.s.revived, name); i >= 0 {
-		h.s.revived = slices.Delete(h.s.revived, i, i+1)
+	if i := slices.Index(h.s.undoneExpiries, name); i >= 0 {
+		h.s.undoneExpiries = slices.Delete(h.s.undoneExpiries, i, i+1)
 		return
 	}
-	w.gone(h.s, name)
+	w.recordExpiry(h.s, name)
 	if e.KS.Journaling() {
-		e.KS.AddUndo(func() { h.s.revived = append(h.s.revived, name) })
+		e.KS.AddUndo(func() { h.s.undoneExpiries = append(h.s.undoneExpiries, name) })
 	}
 }
 
 // heed makes the shard's keyspace, which is a new one, tell of keys that end.
-func (s *shardNode) heed() { s.engine.KS.Events = witness{s} }
+func (s *shardNode) observeExpiry() { s.engine.KS.Events = expiryObserver{s} }
 
 // gone notes that a key has ended, before the command that is running now and has
 // found that out.
-func (w *World) gone(s *shardNode, key string) {
+func (w *World) recordExpiry(s *shardNode, key string) {
 	w.Stats.Expired++
 	w.trace("shard %d: the time of %s has come", s.index, key)
-	m := &moment{shard: s.index, gone: key, sure: true, at: s.p}
+	m := &historyEntry{shard: s.index, expiredKey: key, definite: true, at: s.p}
 	if s.p.log != nil {
 		m.after = s.p.last() + 1 // the record comes with the end of the command
 	}
@@ -55,20 +55,20 @@ func (w *World) gone(s *shardNode, key string) {
 
 // lookAtBriefs has all shards see whose time has come, as the state at the end is to be
 // compared.
-func (w *World) lookAtBriefs() {
+func (w *World) expireOverdueKeys() {
 	for _, n := range w.nodes[1:] {
 		for _, s := range n.p.shards {
 			if s != nil && !s.engine.Closed() {
-				s.eachBrief(func(k *keyspace.Key) { s.engine.KS.Peek(k) })
+				s.eachExpiringKey(func(k *keyspace.Key) { s.engine.KS.Peek(k) })
 			}
 		}
 	}
 }
 
-func (s *shardNode) eachBrief(f func(*keyspace.Key)) {
-	for i := range briefs {
+func (s *shardNode) eachExpiringKey(f func(*keyspace.Key)) {
+	for i := range expiringKeys {
 		var k keyspace.Key
-		name := []byte(brief(i))
+		name := []byte(expiringKey(i))
 		if s.p.env.ShardOf(name) == s.index {
 			s.engine.KS.Key(&k, 0, name)
 			f(&k)
@@ -79,7 +79,7 @@ func (s *shardNode) eachBrief(f func(*keyspace.Key)) {
 // overdue returns the keys whose time has come, and that have not ended yet.
 func (s *shardNode) overdue() (keys []string) {
 	alive := keysOf(s.engine, 0)
-	s.eachBrief(func(k *keyspace.Key) { // which has its slot for itself
+	s.eachExpiringKey(func(k *keyspace.Key) { // which has its slot for itself
 		if name := string(k.Name); !slices.Contains(alive, name) && s.engine.KS.SlotLen(0, slotOf(k.Name)) > 0 {
 			keys = append(keys, name)
 		}
@@ -89,26 +89,26 @@ func (s *shardNode) overdue() (keys []string) {
 
 // linger brings back the keys that a shard opens with although they have ended: a saga saw that, and the process was lost before the saga's
 // record. As in Redis DBSIZE counts such a key. Whoever else looks at it ends it again first.
-func (r *reference) linger(m *moment) {
+func (r *reference) restoreOverdue(m *historyEntry) {
 	for _, key := range m.overdue {
-		if by := r.ended[key]; by != nil && (by.dead || by.deposed) {
+		if by := r.expiredBy[key]; by != nil && (by.dead || by.superseded) {
 			r.w.o.Setup.do(r.handle.Engine, 0, []string{"SET", key, "ended", "NX", "PX", "1"})
 		}
 	}
 }
 
 // expire removes a key whose time has come.
-func (r *reference) expire(m *moment) {
+func (r *reference) expire(m *historyEntry) {
 	var k keyspace.Key
 	ks := r.handle.Engine.KS
-	ks.Key(&k, 0, []byte(m.gone))
+	ks.Key(&k, 0, []byte(m.expiredKey))
 	at := ks.Peek(&k)
-	if at == 0 && r.ended[m.gone] != nil && r.ended[m.gone].dead {
+	if at == 0 && r.expiredBy[m.expiredKey] != nil && r.expiredBy[m.expiredKey].dead {
 		return // the process that saw it first had not written it down
 	}
-	r.ended[m.gone] = m.at
+	r.expiredBy[m.expiredKey] = m.at
 	if at == 0 || ks.Arena.Expiry(at) == 0 {
-		r.w.fail("the time of %s has come; one after the other it has none", m.gone)
+		r.w.fail("the time of %s has come; one after the other it has none", m.expiredKey)
 		return
 	}
 	ks.Remove(&k, at)
@@ -116,36 +116,36 @@ func (r *reference) expire(m *moment) {
 
 // spared notes the keys that linger after all, as the prepared saga that had removed them is aborted.
 func (s *shardNode) restoreAbortedDeletes() {
-	if s.undoEarlyExpiries(); len(s.doomed) == 0 {
+	if s.undoEarlyExpiries(); len(s.overdueDeleted) == 0 {
 		return
 	}
-	back := slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(s.doomed, key) })
+	back := slices.DeleteFunc(s.overdue(), func(key string) bool { return !slices.Contains(s.overdueDeleted, key) })
 	if len(back) > 0 {
-		s.p.w.history = append(s.p.w.history, &moment{shard: s.index, sure: true, overdue: back})
+		s.p.w.history = append(s.p.w.history, &historyEntry{shard: s.index, definite: true, overdue: back})
 	}
-	s.doomed = slices.DeleteFunc(s.doomed, func(key string) bool { return slices.Contains(back, key) || !s.engine.AnyLocked() })
+	s.overdueDeleted = slices.DeleteFunc(s.overdueDeleted, func(key string) bool { return slices.Contains(back, key) || !s.engine.AnyLocked() })
 }
 
 // earlyEnd is the end of a key that only a prepared saga has seen, at a process that was lost then. By the time of the shard's next process
 // the key has not ended yet.
-type earlyEnd struct {
-	*moment
+type earlyExpiry struct {
+	*historyEntry
 	expiry int64
 }
 
 // endedEarly returns the early ends in the data that a shard opens with, before its prepared sagas are back.
-func (s *shardNode) earlyExpiries() (ends []earlyEnd) {
-	for i := range briefs {
-		name := brief(i)
+func (s *shardNode) earlyExpiries() (ends []earlyExpiry) {
+	for i := range expiringKeys {
+		name := expiringKey(i)
 		expiry := s.expiryOf(name)
 		if expiry == 0 {
 			continue
 		}
 		for _, m := range slices.Backward(s.p.w.history) {
-			if m.gone == name && (m.at.dead || m.at.deposed) {
-				ends = append(ends, earlyEnd{m, expiry})
+			if m.expiredKey == name && (m.at.dead || m.at.superseded) {
+				ends = append(ends, earlyExpiry{m, expiry})
 			}
-			if m.gone == name || m.op != nil && m.sure && strings.Contains(m.op.String(), name) {
+			if m.expiredKey == name || m.op != nil && m.definite && strings.Contains(m.op.String(), name) {
 				break
 			}
 		}
@@ -156,10 +156,10 @@ func (s *shardNode) earlyExpiries() (ends []earlyEnd) {
 // takeBack takes early ends out of the history whose sagas were aborted: the keys are as they were, and nobody has heard otherwise.
 func (s *shardNode) undoEarlyExpiries() {
 	w := s.p.w
-	s.early = slices.DeleteFunc(s.early, func(e earlyEnd) bool {
-		back := s.expiryOf(e.gone) == e.expiry || slices.Contains(s.overdue(), e.gone)
+	s.early = slices.DeleteFunc(s.early, func(e earlyExpiry) bool {
+		back := s.expiryOf(e.expiredKey) == e.expiry || slices.Contains(s.overdue(), e.expiredKey)
 		if back {
-			w.history = slices.DeleteFunc(w.history, func(m *moment) bool { return m == e.moment })
+			w.history = slices.DeleteFunc(w.history, func(m *historyEntry) bool { return m == e.historyEntry })
 		}
 		return back || !s.engine.AnyLocked()
 	})

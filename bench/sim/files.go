@@ -10,19 +10,19 @@ import (
 
 // files are a node's disk as one process uses it. A job waits at each change, but for those of the log's files, which the store makes
 // with its mutex held. What a process has written and not synced stays so when it crashes.
-type files struct {
+type faultyFS struct {
 	*disk.Memory
-	d         *drive
+	d         *storeDriver
 	fullUntil int64
-	newest    string           // the segment that was created last
-	sizes     map[string]*size // of the segments
+	newest    string               // the segment that was created last
+	sizes     map[string]*fileSize // of the segments
 	holes     []hole
 	// vouched is up to where the log was safe when its last frame was written.
-	vouched uint64
+	durableBound uint64
 }
 
 // size tells how long a file is, and how much of it a sync has dealt with.
-type size struct{ written, synced int }
+type fileSize struct{ written, synced int }
 
 // hole is what a failed sync has not written. It can be read until the power is lost, and no later sync writes it.
 type hole struct {
@@ -35,40 +35,40 @@ type hole struct {
 const slowSync = 2000
 
 var (
-	errNoRoom = errors.New("no space left on device")
-	errSync   = errors.New("input/output error")
+	errDiskFull = errors.New("no space left on device")
+	errSync     = errors.New("input/output error")
 )
 
 func isSegment(name string) bool { return strings.HasSuffix(name, ".log") }
 
 func isCheckpoint(name string) bool { return strings.HasSuffix(name, ".checkpoint") }
 
-func newFiles(d *drive) *files {
-	f := &files{Memory: d.p.node.disk, d: d, sizes: map[string]*size{}}
-	f.SetFail(f.refuse)
+func newFaultyFS(d *storeDriver) *faultyFS {
+	f := &faultyFS{Memory: d.p.node.disk, d: d, sizes: map[string]*fileSize{}}
+	f.SetFail(f.injectDiskFull)
 	return f
 }
 
 // fill makes the disk have no room for a while.
-func (f *files) fill(ms int64) {
+func (f *faultyFS) fill(ms int64) {
 	w := f.d.p.w
 	w.trace("the disk of node %d is full for %d ms", f.d.p.number, ms)
 	f.fullUntil = max(f.fullUntil, w.now+ms)
 }
 
 // refuse is disk.Memory.Fail. Room that was reserved does not help, as on a system that cannot reserve any.
-func (f *files) refuse(op, _ string) error {
+func (f *faultyFS) injectDiskFull(op, _ string) error {
 	w := f.d.p.w
-	if f.d.ctx.Err() != nil || w.calm || w.now >= f.fullUntil || op != "write" && op != "create" && op != "reserve" {
+	if f.d.ctx.Err() != nil || w.faultsStopped || w.now >= f.fullUntil || op != "write" && op != "create" && op != "reserve" {
 		return nil
 	}
-	w.Stats.NoRoom++
-	f.d.well = w.now
-	return errNoRoom
+	w.Stats.DiskFull++
+	f.d.lastHealthy = w.now
+	return errDiskFull
 }
 
 // change changes the disk, unless the process has ended. With waits a job waits before that.
-func (f *files) change(waits bool, do func() error) error {
+func (f *faultyFS) change(waits bool, do func() error) error {
 	if waits {
 		f.d.step()
 	}
@@ -79,11 +79,11 @@ func (f *files) change(waits bool, do func() error) error {
 }
 
 // Create implements disk.FS.
-func (f *files) Create(name string) (disk.File, error) {
-	h := &file{f: f, name: name}
+func (f *faultyFS) Create(name string) (disk.File, error) {
+	h := &faultyFile{f: f, name: name}
 	return h, f.change(!isSegment(name), func() (err error) {
 		if h.File, err = f.Memory.Create(name); err == nil {
-			f.sizes[name] = &size{}
+			f.sizes[name] = &fileSize{}
 			f.replace(name)
 		}
 		if isSegment(name) {
@@ -94,16 +94,16 @@ func (f *files) Create(name string) (disk.File, error) {
 }
 
 // Append implements disk.FS.
-func (f *files) Append(name string) (disk.File, error) {
+func (f *faultyFS) Append(name string) (disk.File, error) {
 	h, err := f.Memory.Append(name)
 	if b, _ := f.ReadFile(name); f.sizes[name] == nil {
-		f.sizes[name] = &size{written: len(b)}
+		f.sizes[name] = &fileSize{written: len(b)}
 	}
-	return &file{h, f, name}, err
+	return &faultyFile{h, f, name}, err
 }
 
 // Rename implements disk.FS.
-func (f *files) Rename(from, to string) error {
+func (f *faultyFS) Rename(from, to string) error {
 	return f.change(true, func() error {
 		f.replace(to)
 		return f.Memory.Rename(from, to)
@@ -111,27 +111,27 @@ func (f *files) Rename(from, to string) error {
 }
 
 // replace notes that a name is another file's.
-func (f *files) replace(name string) {
+func (f *faultyFS) replace(name string) {
 	for i := range f.holes {
 		f.holes[i].replaced = f.holes[i].replaced || f.holes[i].name == name
 	}
 }
 
 // Remove implements disk.FS.
-func (f *files) Remove(name string) error {
+func (f *faultyFS) Remove(name string) error {
 	return f.change(name != f.newest, func() error { return f.Memory.Remove(name) })
 }
 
 // Truncate implements disk.FS.
-func (f *files) Truncate(name string, to int64) error {
+func (f *faultyFS) Truncate(name string, to int64) error {
 	return f.change(false, func() error {
-		f.sizes[name] = &size{int(to), int(to)}
+		f.sizes[name] = &fileSize{int(to), int(to)}
 		return f.Memory.Truncate(name, to)
 	})
 }
 
 // SyncDir implements disk.FS.
-func (f *files) SyncDir() error {
+func (f *faultyFS) SyncDir() error {
 	return f.change(true, func() error {
 		had := len(f.holes)
 		f.holes = slices.DeleteFunc(f.holes, func(h hole) bool { return h.replaced })
@@ -141,20 +141,20 @@ func (f *files) SyncDir() error {
 }
 
 // file is one of them.
-type file struct {
+type faultyFile struct {
 	disk.File
-	f    *files
+	f    *faultyFS
 	name string
 }
 
 // Write implements disk.File.
-func (h *file) Write(b []byte) (n int, err error) {
+func (h *faultyFile) Write(b []byte) (n int, err error) {
 	f := h.f
 	err = f.change(!isSegment(h.name), func() error {
 		n, err = h.File.Write(b)
 		f.sizes[h.name].written += n
 		if err == nil && isSegment(h.name) && f.sizes[h.name].written > n && f.d.p.log != nil {
-			f.vouched = f.d.p.log.Committed()
+			f.durableBound = f.d.p.log.Committed()
 		}
 		return err
 	})
@@ -162,12 +162,12 @@ func (h *file) Write(b []byte) (n int, err error) {
 }
 
 // Sync implements disk.File. It takes its time before and after the file is durable.
-func (h *file) Sync() error {
+func (h *faultyFile) Sync() error {
 	f, d, w := h.f, h.f.d, h.f.d.p.w
 	ms, fails := w.delay(), d.running != nil && w.chance(d.faults.Fail)
 	if d.running != nil && w.chance(d.faults.Slow) {
 		w.Stats.SlowSyncs++
-		ms, d.well = slowSync, w.now
+		ms, d.lastHealthy = slowSync, w.now
 	}
 	before := w.rng.Int64N(ms + 1)
 	d.wait(before)
@@ -180,7 +180,7 @@ func (h *file) Sync() error {
 		}
 		w.trace("node %d: a sync of %s fails", d.p.number, h.name)
 		w.Stats.FailedSyncs++
-		if d.well = w.now; isSegment(h.name) {
+		if d.lastHealthy = w.now; isSegment(h.name) {
 			f.holes = append(f.holes, hole{name: h.name, from: from, to: s.written})
 		}
 		return errSync

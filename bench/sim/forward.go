@@ -25,8 +25,8 @@ type forwarded struct {
 
 // How long a command looks for its shard, and how often, as in gateway/session.
 const (
-	routeTimeout = 5000
-	lastRetry    = 50
+	routeTimeout  = 5000
+	maxRetryDelay = 50
 )
 
 // forward sends a command on one key to its shard.
@@ -40,32 +40,32 @@ func (f *forwarded) end(text string) {
 		return
 	}
 	f.ended = true
-	f.op.undone, f.op.unsure = saysNothingDone(text), saysUnknown(text)
-	if f.op.undone && f.cmd.CannotWrite() {
-		f.op.undone, f.op.unsure = false, true // it may have read: see gateway/session
+	f.op.noEffect, f.op.unknown = isNoEffectReply(text), isUnknownReply(text)
+	if f.op.noEffect && f.cmd.CannotWrite() {
+		f.op.noEffect, f.op.unknown = false, true // it may have read: see gateway/session
 	}
-	f.op.answer(text, false)
+	f.op.reply(text, false)
 }
 
-func (f *forwarded) fail(why reply.Error) { f.end("-" + string(why) + "\r\n") }
+func (f *forwarded) fail(reason reply.Error) { f.end("-" + string(reason) + "\r\n") }
 
 // unknown is when the stream has broken that the command was sent over.
-func (f *forwarded) unknown() {
+func (f *forwarded) connectionLost() {
 	if f.cmd.CannotWrite() {
 		f.fail(errNodeDown)
 	} else {
-		f.fail(errOutcome)
+		f.fail(errUnknownOutcome)
 	}
 }
 
 // again sends the command once more after a while.
-func (f *forwarded) again() {
+func (f *forwarded) retry() {
 	if f.p.w.now > f.deadline {
 		f.fail(errNodeBusy)
 		return
 	}
 	f.p.after(f.wait, f.send)
-	f.wait = min(2*f.wait, lastRetry)
+	f.wait = min(2*f.wait, maxRetryDelay)
 }
 
 func (f *forwarded) send() {
@@ -98,43 +98,43 @@ func (f *forwarded) send() {
 		if s != nil {
 			p.w.Stats.Withheld++
 		}
-		f.again()
+		f.retry()
 		return
 	}
 	b := wire.AppendRequest(nil, &wire.Request{Cmd: f.cmd, Proto: reply.RESP2, Epoch: assigned.Epoch, Slot: in, Args: args})
-	s.asked[f] = true
+	s.inFlight[f] = true
 	s.order = append(s.order, f)
-	take := func() {
+	handle := func() {
 		var r wire.Request
 		if err := wire.ParseRequest(slices.Clone(b), p.env.Table, &r); err != nil {
 			p.w.fail("a request does not come through: %v", err)
 			return
 		}
 		req := r.ToEngine(nil, s.to.clock())
-		f.run(s.to.shard(index), &req, s.served, func(text string) {
-			f.cross(s.to, p, func() {
-				if s.asked[f] {
-					delete(s.asked, f)
+		f.run(s.to.shard(index), &req, s.remoteEnd, func(text string) {
+			f.transmit(s.to, p, func() {
+				if s.inFlight[f] {
+					delete(s.inFlight, f)
 					f.end(text)
 				}
 			})
 		})
 	}
-	f.cross(p, s.to, func() { s.served.read(len(b), take) })
+	f.transmit(p, s.to, func() { s.remoteEnd.read(len(b), handle) })
 }
 
 // cross brings a request or its reply to another process. If it is lost the stream has
 // broken.
-func (f *forwarded) cross(from, to *process, deliver func()) {
+func (f *forwarded) transmit(from, to *process, deliver func()) {
 	w := f.p.w
 	if w.chance(w.o.Faults.Drop) {
-		w.after(w.between(1, 1500), func() { f.p.run(f.unknown) })
+		w.after(w.between(1, 1500), func() { f.p.run(f.connectionLost) })
 		return
 	}
 	w.after(w.delay(), func() { f.arrive(from, to, deliver) })
-	if w.net.cut(from.number, to.number) { // else whoever sees that the stream is broken says so
-		w.net.notice(f.p.number, to.number)
-		w.net.notice(f.p.number, from.number)
+	if w.net.isCut(from.number, to.number) { // else whoever sees that the stream is broken says so
+		w.net.detectBreak(f.p.number, to.number)
+		w.net.detectBreak(f.p.number, from.number)
 	}
 }
 
@@ -143,7 +143,7 @@ func (f *forwarded) cross(from, to *process, deliver func()) {
 func (f *forwarded) arrive(from, to *process, deliver func()) {
 	w := f.p.w
 	switch {
-	case !w.net.cut(from.number, to.number):
+	case !w.net.isCut(from.number, to.number):
 		to.run(deliver)
 	case !f.ended:
 		w.after(w.between(20, 200), func() { f.arrive(from, to, deliver) })
@@ -152,17 +152,17 @@ func (f *forwarded) arrive(from, to *process, deliver func()) {
 
 // run runs the request at its shard, and answers by the connection that has brought it. If that is not there the command looks for it
 // once more.
-func (f *forwarded) run(s *shardNode, r *engine.Request, by *outlet, end func(text string)) {
+func (f *forwarded) run(s *shardNode, r *engine.Request, by *gatedConn, end func(text string)) {
 	w, o := s.p.w, f.op
 	out := &reply.Writer{Proto: reply.RESP2}
 	r.Out = out
 	refused := func() {
 		w.Stats.Refused++
-		f.back(s.p, f.again)
+		f.runAtOrigin(s.p, f.retry)
 	}
-	var wrote written
-	answer := func(m *moment) {
-		m.depends(s.p, out.After)
+	var wrote logRange
+	answer := func(m *historyEntry) {
+		m.dependsOn(s.p, out.After)
 		by.send(s.p, len(out.Buf), wrote, output{out.After, func() { end(string(out.Buf)) }})
 	}
 	r.Done = func() {
@@ -170,24 +170,24 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, by *outlet, end func(te
 			refused()
 			return
 		}
-		m := w.happened(o)
-		m.sure = true
+		m := w.recordEffect(o)
+		m.definite = true
 		s.backdate(o)
 		answer(m)
 	}
-	s.take(func() {
+	s.enqueue(func() {
 		if s.p != f.p && !s.p.serving() {
 			w.Stats.Fenced++
 			refused()
 			return
 		}
-		w.running = w.happened(o)
-		w.running.sure = true
+		w.running = w.recordEffect(o)
+		w.running.definite = true
 		from := s.p.last()
 		waits := s.engine.Handle(r)
-		w.running, wrote = nil, written{from, s.p.last()}
+		w.running, wrote = nil, logRange{from, s.p.last()}
 		if waits || r.Refused {
-			w.unhappened(o)
+			w.retractEffect(o)
 		}
 		switch {
 		case waits:
@@ -195,16 +195,16 @@ func (f *forwarded) run(s *shardNode, r *engine.Request, by *outlet, end func(te
 			refused()
 		default:
 			s.backdate(o)
-			answer(o.moment)
+			answer(o.point)
 		}
 	})
 }
 
 // back does something at the node of the client, from where the shard is.
-func (f *forwarded) back(from *process, do func()) {
+func (f *forwarded) runAtOrigin(from *process, do func()) {
 	if from == f.p {
 		f.p.after(0, do)
 		return
 	}
-	f.cross(from, f.p, do)
+	f.transmit(from, f.p, do)
 }

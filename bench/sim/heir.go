@@ -19,17 +19,17 @@ const shareTimeout = 1000
 
 // heir is a process while it takes over from others.
 type promotion struct {
-	yield  func(struct{}) bool // waits; false: the process has ended
-	resume func()              // nil: the process takes nothing over just now
-	stop   func()
-	later  []*directory.Topology // that have come meanwhile
+	yield    func(struct{}) bool // waits; false: the process has ended
+	resume   func()              // nil: the process takes nothing over just now
+	stop     func()
+	deferred []*directory.Topology // that have come meanwhile
 }
 
 // takeOverAll takes what a new directory hands to a process, takes over from the processes that it names, and then goes on with then.
 func (p *process) promoteAll(before, d *directory.Topology, then func()) {
 	h := &p.promotion
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
-		if h.yield = yield; p.w.o.Whole {
+		if h.yield = yield; p.w.o.RealCatalog {
 			p.applySwitchovers(before, d)
 		}
 		for _, f := range d.PreviousIncarnations {
@@ -42,12 +42,12 @@ func (p *process) promoteAll(before, d *directory.Topology, then func()) {
 		if _, waits := next(); waits {
 			return
 		}
-		later := h.later
+		later := h.deferred
 		*h = promotion{}
 		then()
 		p.freeReplicas()
 		for _, d := range later {
-			p.follow(d)
+			p.applyTopology(d)
 		}
 	}
 	h.resume()
@@ -55,22 +55,22 @@ func (p *process) promoteAll(before, d *directory.Topology, then func()) {
 
 // abdicate is what a process does that hears of its own takeover, as gateway.Follow does: it ends its links, and closes its shards, which its log says.
 func (p *process) stepDown() {
-	p.w.Stats.Abdicated++
-	for _, o := range p.partners {
+	p.w.Stats.SteppedDown++
+	for _, o := range p.senders {
 		o.broken = true
 	}
 	for _, s := range p.shards {
 		if s != nil {
-			s.leave()
+			s.close()
 		}
 	}
-	p.settle()
+	p.scheduleWrite()
 }
 
 // freeCopies frees the copies of processes that have ended, unless the product keeps them.
 func (p *process) freeReplicas() {
 	d := p.env.Topology.Load()
-	for of, was := range p.w.arbiter.run { // the order has no effect
+	for of, was := range p.w.control.processes { // the order has no effect
 		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !takeover.Needed(d, of) && !takeover.HoldsOutcomes(d, of) {
 			r.end().Close()
 		}
@@ -81,23 +81,23 @@ func (p *process) freeReplicas() {
 // earlier process of the heir's node has taken it over.
 func (p *process) promoteFrom(of directory.IncarnationID) *replay.State {
 	w, links := p.w, takeover.Links{}
-	r := p.replicas[w.arbiter.run[of]]
+	r := p.replicas[w.control.processes[of]]
 	if r == nil || !r.Freeze() {
 		return nil
 	}
-	for _, o := range p.partners {
-		links[o.at.IncarnationID] = holder{o.link}
+	for _, o := range p.senders {
+		links[o.at.IncarnationID] = survivorLink{o.replicationLink}
 	}
 	var used []*replica
 	copies := func(of directory.IncarnationID) takeover.Replica {
-		c := p.replicas[w.arbiter.run[of]]
+		c := p.replicas[w.control.processes[of]]
 		if c == nil || c == r || c.ended {
 			return nil
 		}
 		used = append(used, c)
-		return estate{c}
+		return awaitedReplica{c}
 	}
-	all, err := takeover.Promote(p.env.Topology.Load(), of, estate{r}, copies, links)
+	all, err := takeover.Promote(p.env.Topology.Load(), of, awaitedReplica{r}, copies, links)
 	if err != nil && !p.dead {
 		w.fail("node %d cannot take over from process %d: %v", p.number, of, err)
 	}
@@ -112,35 +112,35 @@ func (p *process) promoteFrom(of directory.IncarnationID) *replay.State {
 			r.parts = append(r.parts, c)
 		}
 	}
-	if !p.deposed { // else its own heir tells where the logs end
-		r.cut()
+	if !p.superseded { // else its own heir tells where the logs end
+		r.finalizeLog()
 	}
 	return all
 }
 
 // cut notes that the log ends where this copy does, and so do those that the copy has a part of.
-func (r *replica) cut() {
-	was, w := r.of, r.of.w
+func (r *replica) finalizeLog() {
+	was, w := r.primary, r.primary.w
 	w.trace("node %d has the log of node %d up to %d of %d", r.at.number, was.number, r.position, was.last())
 	if r.position < was.written {
 		w.fail("node %d takes over the log of %d up to %d, which was safe up to %d", r.at.number, was.number, r.position, was.written)
 	}
-	was.cut = new(r.position)
-	was.forget(r.position)
-	for _, c := range was.late {
+	was.logEnd = new(r.position)
+	was.discardHistoryAfter(r.position)
+	for _, c := range was.lateCommits {
 		if c.position <= r.position {
-			w.committed(c.saga, c.attempt)
+			w.noteCommit(c.saga, c.attempt)
 		}
 	}
 	for _, part := range r.parts {
-		part.cut()
+		part.finalizeLog()
 	}
 }
 
 // promiser returns the first process that has prepared a saga, and was taken over in a whole world; nil: there is none.
 func (w *World) firstPreparer(id changelog.Saga) *process {
-	for n := directory.IncarnationID(1); n <= w.arbiter.topo.LastIncarnationID; n++ {
-		if p := w.arbiter.run[n]; p != nil && p.cut != nil && p.promised[id] != 0 {
+	for n := directory.IncarnationID(1); n <= w.control.topo.LastIncarnationID; n++ {
+		if p := w.control.processes[n]; p != nil && p.logEnd != nil && p.preparedAt[id] != 0 {
 			return p
 		}
 	}
@@ -151,15 +151,15 @@ func (w *World) firstPreparer(id changelog.Saga) *process {
 // as it was then. So that is its moment, if it had begun by then, or the process was frozen.
 func (s *shardNode) backdate(o *op) {
 	w := s.p.w
-	if !s.p.deposed {
+	if !s.p.superseded {
 		return
 	}
-	at := slices.IndexFunc(w.history, func(m *moment) bool { return m.shard == s.index && m.epoch > s.engine.Epoch() })
-	if was := slices.Index(w.history, o.moment); at >= 0 && at < was && (o.began <= w.history[at].opened || s.p.thawed != 0) {
+	at := slices.IndexFunc(w.history, func(m *historyEntry) bool { return m.shard == s.index && m.epoch > s.engine.Epoch() })
+	if was := slices.Index(w.history, o.point); at >= 0 && at < was && (o.began <= w.history[at].opened || s.p.thawed != 0) {
 		if o.began > w.history[at].opened {
 			w.Stats.Stale++
 		}
-		w.history = slices.Insert(slices.Delete(w.history, was, was+1), at, o.moment)
+		w.history = slices.Insert(slices.Delete(w.history, was, was+1), at, o.point)
 	}
 }
 
@@ -197,16 +197,16 @@ func (r *replica) After(position uint64) []byte {
 func (r *replica) Append(records []byte) {
 	r.at.w.Stats.Extended++
 	frame := append(standby.AppendRecordsHeader(nil, r.position+uint64(len(records))), records...)
-	r.take(frame)
+	r.receive(frame)
 	r.apply(frame)
 }
 
 // holder is a link as a takeover.Link.
-type holder struct{ l *link }
+type survivorLink struct{ l *replicationLink }
 
 // Ask implements takeover.Link.
-func (h holder) Request(s *takeover.Message, inherits bool) (answer takeover.Message, ok bool) {
-	p, w, question, waits := h.l.from, h.l.from.w, *s, true
+func (h survivorLink) Request(s *takeover.Message, inherits bool) (answer takeover.Message, ok bool) {
+	p, w, request, waits := h.l.from, h.l.from.w, *s, true
 	if h.l.broken || p.dead {
 		return answer, false
 	}
@@ -218,21 +218,21 @@ func (h holder) Request(s *takeover.Message, inherits bool) (answer takeover.Mes
 	}
 	late := false
 	needs := func() *replica {
-		dead := h.l.to.replicas[w.arbiter.run[question.Of]]
+		dead := h.l.to.replicas[w.control.processes[request.Of]]
 		if dead.busy() {
 			dead.frozen, late = true, true
 		}
 		return dead
 	}
-	h.l.question(needs, func(r *replica) func() {
+	h.l.query(needs, func(r *replica) func() {
 		a, agrees := takeover.Message{}, false
 		if late {
-			w.Stats.LateHolders++
+			w.Stats.LateSurvivors++
 		}
 		if dead := needs(); dead != nil {
-			a, agrees = takeover.Respond(r.standby, dead, &question, inherits)
+			a, agrees = takeover.Respond(r.standby, dead, &request, inherits)
 			if agrees && inherits {
-				w.trace("node %d holds process %d for node %d, up to %d", r.at.number, question.Of, p.number, dead.position)
+				w.trace("node %d holds process %d for node %d, up to %d", r.at.number, request.Of, p.number, dead.position)
 				r.parts = append(r.parts, dead)
 			}
 		}
@@ -242,8 +242,8 @@ func (h holder) Request(s *takeover.Message, inherits bool) (answer takeover.Mes
 		}
 	})
 	p.after(shareTimeout, func() {
-		if waits && h.l.questions > 0 {
-			w.Stats.Outrun++
+		if waits && h.l.pendingQueries > 0 {
+			w.Stats.TooSlow++
 		}
 		over()
 	})
@@ -255,20 +255,20 @@ func (h holder) Request(s *takeover.Message, inherits bool) (answer takeover.Mes
 }
 
 // End implements takeover.Link.
-func (h holder) Close() { h.l.broken = true }
+func (h survivorLink) Close() { h.l.broken = true }
 
 // checkHolders checks that each holder which the catalog names has the shard: in its copy of the owner, or of a process that the owner
 // answers for. A copy that is behind is looked at once it has carried out all.
 func (w *World) checkSurvivors() {
-	d := &w.arbiter.topo
+	d := &w.control.topo
 	for i, a := range d.Assignments {
 		for _, h := range a.SurvivingReplicas {
-			at := w.arbiter.run[h]
+			at := w.control.processes[h]
 			if at == nil || at.dead {
 				continue
 			}
 			in := func(of directory.IncarnationID) bool {
-				r := at.replicas[w.arbiter.run[of]]
+				r := at.replicas[w.control.processes[of]]
 				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Retained(i)))
 			}
 			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {

@@ -11,22 +11,22 @@ import (
 // moment is a place in the history: a call takes effect, or a shard loses its data,
 // or all who watch keys of a shard are to be told that these have changed, or a key
 // whose time has come ends.
-type moment struct {
-	op      *op
-	shard   int // without op
-	emptied bool
-	gone    string // a key, if it is its end
+type historyEntry struct {
+	op         *op
+	shard      int // without op
+	emptied    bool
+	expiredKey string // a key, if it is its end
 	// sure: it has taken effect. Until then a decision is on record, but nobody has
 	// followed it yet, and if it is lost with its nodes it was none.
-	sure bool
+	definite bool
 	// What happened is lost if the process at crashes before its log is written up to after.
-	at    *process
-	after uint64
-	wrote bool     // a task of its saga has changed something
-	reads bool     // it has changed nothing: if its client has the reply, that depends on what was written
-	freed *process // that has aborted its saga, and given the locks back
-	own   halves
-	ran   []int // the shards at which its saga has
+	at          *process
+	after       uint64
+	wrote       bool     // a task of its saga has changed something
+	readOnly    bool     // it has changed nothing: if its client has the reply, that depends on what was written
+	abortedBy   *process // that has aborted its saga, and given the locks back
+	localShards localShardLosses
+	shards      []int // the shards at which its saga has
 	// Without op: the epoch under which the shard opens, and when.
 	epoch   uint64
 	opened  int64
@@ -34,48 +34,48 @@ type moment struct {
 }
 
 // happened makes this the moment of o.
-func (w *World) happened(o *op) *moment {
-	if o.moment != nil {
+func (w *World) recordEffect(o *op) *historyEntry {
+	if o.point != nil {
 		w.fail("takes effect twice: %v", o)
 	}
 	w.trace("takes effect: %v", o)
-	o.moment = &moment{op: o}
-	w.history = append(w.history, o.moment)
-	return o.moment
+	o.point = &historyEntry{op: o}
+	w.history = append(w.history, o.point)
+	return o.point
 }
 
 // unhappened takes it back, when o has not taken effect after all.
-func (w *World) unhappened(o *op) {
+func (w *World) retractEffect(o *op) {
 	for i := len(w.history) - 1; i >= 0; i-- {
-		if w.history[i] == o.moment {
+		if w.history[i] == o.point {
 			w.history = append(w.history[:i], w.history[i+1:]...)
 			break
 		}
 	}
-	o.moment = nil
+	o.point = nil
 }
 
 // lost notes that a shard has begun anew, empty. Between the crash of its node and
 // now nobody could see it, nor its time.
-func (w *World) lost(shard int) {
-	w.times[shard] = timing{}
-	w.history = append(w.history, &moment{shard: shard, emptied: true, sure: true})
-	lose(w.history, w.history[len(w.history)-1])
+func (w *World) recordShardLoss(shard int) {
+	w.clockBounds[shard] = clockBound{}
+	w.history = append(w.history, &historyEntry{shard: shard, emptied: true, definite: true})
+	markShardLoss(w.history, w.history[len(w.history)-1])
 }
 
 // spoiled notes that a shard has forgotten who watches its keys.
-func (w *World) spoiled(s *shardNode, epoch uint64) {
-	w.history = append(w.history, &moment{shard: s.index, sure: true, epoch: epoch, opened: w.now, overdue: s.lingering})
-	s.lingering = nil
+func (w *World) recordShardOpen(s *shardNode, epoch uint64) {
+	w.history = append(w.history, &historyEntry{shard: s.index, definite: true, epoch: epoch, opened: w.now, overdue: s.overdueAtOpen})
+	s.overdueAtOpen = nil
 }
 
 // What clients are told where there is no reply.
 const (
-	errNodeDown reply.Error = "CLUSTERDOWN The node that has the key is down"
-	errNodeBusy reply.Error = "CLUSTERDOWN The node that has the key cannot be reached, or takes too long to take over the key; nothing was done"
-	errOutcome  reply.Error = "UNKNOWN The connection to the node that has the key broke; it is unknown whether the command was carried out"
-	errGivenUp  reply.Error = "ERR internal error: the outcome of the command is unknown"
-	errFenced   reply.Error = "CLUSTERDOWN This node has lost touch with most of the cluster and must not serve"
+	errNodeDown       reply.Error = "CLUSTERDOWN The node that has the key is down"
+	errNodeBusy       reply.Error = "CLUSTERDOWN The node that has the key cannot be reached, or takes too long to take over the key; nothing was done"
+	errUnknownOutcome reply.Error = "UNKNOWN The connection to the node that has the key broke; it is unknown whether the command was carried out"
+	errAbandoned      reply.Error = "ERR internal error: the outcome of the command is unknown"
+	errFenced         reply.Error = "CLUSTERDOWN This node has lost touch with most of the cluster and must not serve"
 )
 
 func isError(text string, any ...reply.Error) bool {
@@ -88,11 +88,13 @@ func isError(text string, any ...reply.Error) bool {
 }
 
 // saysNothingDone tells whether the reply promises that nothing was done.
-func saysNothingDone(text string) bool {
+func isNoEffectReply(text string) bool {
 	return isError(text, saga.ErrRolledBack, saga.ErrDown, errNodeDown, errNodeBusy, errFenced)
 }
 
-func saysUnknown(text string) bool { return isError(text, saga.ErrUnknown, errOutcome, errGivenUp) }
+func isUnknownReply(text string) bool {
+	return isError(text, saga.ErrUnknown, errUnknownOutcome, errAbandoned)
+}
 
 // check looks at the run as a whole.
 func (w *World) check() {
@@ -100,33 +102,33 @@ func (w *World) check() {
 		w.ledger.check()
 		return
 	}
-	w.lookAtBriefs()
-	kept := w.history[:0]
+	w.expireOverdueKeys()
+	retained := w.history[:0]
 	for _, m := range w.history {
-		if o := m.op; o != nil && !m.sure && (!o.replied || o.unsure || o.undone || o.blocked) { // blocked: it begins anew
+		if o := m.op; o != nil && !m.definite && (!o.replied || o.unknown || o.noEffect || o.blocked) { // blocked: it begins anew
 			w.trace("was lost with its nodes: %v", o)
 			continue
 		}
-		if o := m.op; o != nil && o.again && o.blocked && o.at.deposed { // it may have seen old data, and its client hears nothing of that
+		if o := m.op; o != nil && o.resumed && o.blocked && o.at.superseded { // it may have seen old data, and its client hears nothing of that
 			continue
 		}
-		kept = append(kept, m)
+		retained = append(retained, m)
 	}
-	w.history = kept
+	w.history = retained
 	for _, m := range w.history {
-		if m.op != nil && m.op.undone {
+		if m.op != nil && m.op.noEffect {
 			w.fail("took effect, and its client was told that nothing was done: %v", m.op)
 		}
-		if o := m.op; o != nil && slices.ContainsFunc(o.members, func(m *op) bool { return m.moment != nil && !m.apart }) {
+		if o := m.op; o != nil && slices.ContainsFunc(o.members, func(m *op) bool { return m.point != nil && !m.excluded }) {
 			w.fail("took effect, and so did members of it by themselves: %v", o)
 		}
 	}
 	w.replay()
-	w.checkLeft()
+	w.checkWatchLeaks()
 }
 
 // checkLeft looks for watches and waiters that nobody ends.
-func (w *World) checkLeft() {
+func (w *World) checkWatchLeaks() {
 	open := map[string]bool{}
 	for _, c := range w.clients {
 		if c.watch != nil {
@@ -150,6 +152,6 @@ func (w *World) checkLeft() {
 }
 
 // strip makes a long text short.
-func strip(text string) string {
+func oneLine(text string) string {
 	return strings.ReplaceAll(text, "\r\n", " ")
 }

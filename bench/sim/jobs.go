@@ -31,7 +31,7 @@ type job struct {
 }
 
 // pollMost is after how many milliseconds at most a job looks again for what it waits for.
-const pollMost = 20
+const maxPollDelay = 20
 
 // spawn runs f until it waits, and goes on with it after that.
 func (j *jobs) spawn(f func()) {
@@ -53,7 +53,7 @@ func (j *jobs) spawn(f func()) {
 		if j.p.log.Committed() > j.p.written {
 			j.p.release()
 		}
-		j.p.settle()
+		j.p.scheduleWrite()
 	}
 	resume()
 }
@@ -68,7 +68,7 @@ func (j *jobs) wait(ms int64) {
 // await waits until done returns true, or the process has ended.
 func (j *jobs) await(done func() bool) {
 	for j.ctx.Err() == nil && !done() {
-		j.wait(j.p.w.between(1, pollMost))
+		j.wait(j.p.w.between(1, maxPollDelay))
 	}
 }
 
@@ -94,27 +94,29 @@ func (j *jobs) Unlock() { j.syncing = false }
 func (j *jobs) Now() time.Time { return time.UnixMilli(j.p.node.monotonic()) }
 
 // Sleep implements persist.Driver.
-func (j *jobs) Sleep(d time.Duration) { j.wait(d.Milliseconds() + j.p.w.rng.Int64N(pollMost)) }
+func (j *jobs) Sleep(d time.Duration) { j.wait(d.Milliseconds() + j.p.w.rng.Int64N(maxPollDelay)) }
 
 // Chunk implements persist.Driver.
 func (*jobs) ChunkSize() int { return syncChunk }
 
 // poll is marks.Node.Poll.
-func (j *jobs) poll(ctx context.Context, most time.Duration, done func() bool) (bool, error) {
-	end := j.Now().Add(most)
+func (j *jobs) poll(ctx context.Context, limit time.Duration, done func() bool) (bool, error) {
+	end := j.Now().Add(limit)
 	j.await(func() bool { return done() || j.Now().After(end) })
 	return done(), ctx.Err()
 }
 
 // Last implements marks.Catalog.
-func (j *jobs) LastPoint() catalog.RecoveryPoint { return j.p.w.arbiter.real.state.LastRecoveryPoint() }
+func (j *jobs) LastPoint() catalog.RecoveryPoint {
+	return j.p.w.control.catalog.state.LastRecoveryPoint()
+}
 
 // Set implements marks.Catalog.
 func (j *jobs) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
 	w, answered := j.p.w, false
 	for ctx.Err() == nil && !answered {
-		w.arbiter.real.propose(j.p, catalog.NewRecoveryPoint(next), func(catalog.Result) { answered = true })
-		j.wait(askAgain)
+		w.control.catalog.propose(j.p, catalog.NewRecoveryPoint(next), func(catalog.Result) { answered = true })
+		j.wait(reproposeAfter)
 	}
 	return ctx.Err()
 }
@@ -123,18 +125,18 @@ func (j *jobs) SetPoint(ctx context.Context, next catalog.RecoveryPoint) error {
 func (j *jobs) handle(i int) *shard.Handle {
 	s := j.p.shard(i)
 	h := &shard.Handle{Index: i, Mailbox: mailbox.New(), Engine: s.engine}
-	h.Mailbox.RegisterHandlers(visit{j, s}, nil)
+	h.Mailbox.RegisterHandlers(shardInvoker{j, s}, nil)
 	return h
 }
 
 // visit runs the messages of a job on a shard, as the shard's actor does.
-type visit struct {
+type shardInvoker struct {
 	j *jobs
 	s *shardNode
 }
 
 // InvokeUserMessage implements actor.MessageInvoker.
-func (v visit) InvokeUserMessage(message any) {
+func (v shardInvoker) InvokeUserMessage(message any) {
 	v.j.wait(v.j.p.w.delay())
 	v.j.await(v.s.idle)
 	v.s.engine.Run(message.(shard.Func))
@@ -144,10 +146,10 @@ func (v visit) InvokeUserMessage(message any) {
 }
 
 // InvokeSystemMessage implements actor.MessageInvoker.
-func (visit) InvokeSystemMessage(any) {}
+func (shardInvoker) InvokeSystemMessage(any) {}
 
 // EscalateFailure implements actor.MessageInvoker.
-func (visit) EscalateFailure(reason, _ any) {
+func (shardInvoker) EscalateFailure(reason, _ any) {
 	debug.PrintStack()
 	panic(reason)
 }

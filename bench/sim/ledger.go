@@ -14,24 +14,24 @@ import (
 // a value of its own to some lists instead, and the lists tell in the end which calls have survived.
 
 // books is how many lists there are.
-const books = 6
+const ledgerLists = 6
 
 // ledger has what was done in a world with blackouts.
 type ledger struct {
 	w              *World
-	entries        []*entry
-	of             map[*op]*entry
+	entries        []*ledgerEntry
+	of             map[*op]*ledgerEntry
 	recoveryPoints map[uint64]recoveryPointRecord // by their rounds
-	blackouts      []span
+	blackouts      []lossWindow
 }
 
 // entry is a call that appends a value to lists.
-type entry struct {
-	op       *op
-	value    string
-	lists    []string
-	answered int64 // 0: never
-	found    int   // how often the value is there in the end
+type ledgerEntry struct {
+	op        *op
+	value     string
+	lists     []string
+	repliedAt int64 // 0: never
+	found     int   // how often the value is there in the end
 }
 
 type recoveryPointRecord struct {
@@ -40,16 +40,16 @@ type recoveryPointRecord struct {
 }
 
 // span is the time from the begin of a mark to the blackout that has led back to it.
-type span struct{ marked, at int64 }
+type lossWindow struct{ from, at int64 }
 
 func newLedger(w *World) *ledger {
-	return &ledger{w: w, of: map[*op]*entry{}, recoveryPoints: map[uint64]recoveryPointRecord{}}
+	return &ledger{w: w, of: map[*op]*ledgerEntry{}, recoveryPoints: map[uint64]recoveryPointRecord{}}
 }
 
 // next returns a client's next call: a command, a transaction or a script.
 func (l *ledger) next(c *client) *op {
-	e := &entry{value: c.tag(), op: &op{args: []string{saga.ExecName}}}
-	for _, i := range l.w.rng.Perm(books)[:1+l.w.rng.IntN(3)] {
+	e := &ledgerEntry{value: c.uniqueValue(), op: &op{args: []string{saga.ExecName}}}
+	for _, i := range l.w.rng.Perm(ledgerLists)[:1+l.w.rng.IntN(3)] {
 		e.lists = append(e.lists, fmt.Sprint("book", i))
 		e.op.queue = append(e.op.queue, []string{"RPUSH", fmt.Sprint("book", i), e.value})
 	}
@@ -57,7 +57,7 @@ func (l *ledger) next(c *client) *op {
 	case len(e.lists) == 1:
 		e.op = &op{args: e.op.queue[0]}
 	case len(e.lists) == 2 && l.w.rng.IntN(2) == 0:
-		e.op = &op{args: []string{"EVAL", push, "2", e.lists[0], e.lists[1], e.value, e.value}}
+		e.op = &op{args: []string{"EVAL", pushScript, "2", e.lists[0], e.lists[1], e.value, e.value}}
 	}
 	l.entries, l.of[e.op] = append(l.entries, e), e
 	return e.op
@@ -65,19 +65,19 @@ func (l *ledger) next(c *client) *op {
 
 // blackout notes one, after which the cluster goes back to this mark.
 func (l *ledger) blackout(to catalog.RecoveryPoint) {
-	s := span{at: l.w.now}
+	s := lossWindow{at: l.w.now}
 	for m := range maps.Values(l.recoveryPoints) { // of marks with the same positions the last
 		if slices.Equal(m.positions, to.Positions) {
-			s.marked = max(s.marked, m.began)
+			s.from = max(s.from, m.began)
 		}
 	}
 	l.blackouts = append(l.blackouts, s)
 }
 
 // taken returns the blackout that may have taken back what a call was told, nil: there is none.
-func (l *ledger) taken(e *entry) *span {
+func (l *ledger) lossWindowOf(e *ledgerEntry) *lossWindow {
 	for i := range l.blackouts {
-		if s := &l.blackouts[i]; e.answered >= s.marked && e.answered <= s.at {
+		if s := &l.blackouts[i]; e.repliedAt >= s.from && e.repliedAt <= s.at {
 			return s
 		}
 	}
@@ -95,18 +95,18 @@ func (l *ledger) check() {
 		}
 	}
 	for _, e := range l.entries {
-		o, s := e.op, l.taken(e)
+		o, s := e.op, l.lossWindowOf(e)
 		switch {
-		case e.answered == 0 || o.unsure:
-		case o.undone && e.found > 0 && s == nil:
+		case e.repliedAt == 0 || o.unknown:
+		case o.noEffect && e.found > 0 && s == nil:
 			w.fail("took effect, and its client was told that nothing was done: %v", o)
-		case o.undone || e.found > 0:
+		case o.noEffect || e.found > 0:
 		case s == nil:
-			w.fail("was acknowledged at %d, and is lost: %v", e.answered-startTime, o)
+			w.fail("was acknowledged at %d, and is lost: %v", e.repliedAt-startTime, o)
 		default:
-			w.Stats.Forgotten++
+			w.Stats.Discarded++
 			for _, later := range l.entries {
-				if later.found > 0 && later.op.began > e.answered && later.op.began <= s.at {
+				if later.found > 0 && later.op.began > e.repliedAt && later.op.began <= s.at {
 					w.fail("%v is lost, and %v is there, which began after its reply", o, later.op)
 				}
 			}
@@ -117,10 +117,10 @@ func (l *ledger) check() {
 // values returns how often each value is in the lists.
 func (l *ledger) values() map[string]int {
 	found := map[string]int{}
-	for i := range books {
+	for i := range ledgerLists {
 		name := fmt.Sprint("book", i)
 		at := l.w.o.Setup.slots.Shard(slotOf([]byte(name)))
-		e := l.w.nodes[l.w.arbiter.topo.Assignments[at].Primary].p.shards[at].engine
+		e := l.w.nodes[l.w.control.topo.Assignments[at].Primary].p.shards[at].engine
 		for _, word := range strings.Fields(l.w.o.Setup.do(e, 0, []string{"LRANGE", name, "0", "-1"})) {
 			found[word]++
 		}

@@ -11,59 +11,59 @@ import (
 )
 
 // link is a connection from the owner of a log to a partner. What it brings comes in its order, or not at all.
-type link struct {
-	from, to     *process
-	there, back  pipe
-	broken       bool
-	begin        uint64   // the position from which on it brings the log
-	replica      *replica // nil: nothing has come yet
-	unanswered   int      // frames
-	questions    int      // that the partner has acknowledged, and not answered
-	since        int64    // of when they are without a sign of the partner
-	acknowledged func(position uint64)
+type replicationLink struct {
+	from, to          *process
+	outbound, inbound pipe
+	broken            bool
+	begin             uint64   // the position from which on it brings the log
+	replica           *replica // nil: nothing has come yet
+	unacked           int      // frames
+	pendingQueries    int      // that the partner has acknowledged, and not answered
+	since             int64    // of when they are without a sign of the partner
+	acknowledged      func(position uint64)
 }
 
 // pipe is one direction of a link.
 type pipe struct {
-	l        *link
+	l        *replicationLink
 	from, to *process
 	queue    []func()
 }
 
 // replica is what a process has of another one's log.
 type replica struct {
-	of, at   *process
-	standby  *standby.Standby
-	position uint64
-	tail     []byte     // all records up to there that it has got
-	parts    []*replica // of processes that its owner has taken over, which have become a part of it
-	frozen   bool       // its owner was taken over
-	ended    bool
-	behind
+	primary, at *process
+	standby     *standby.Standby
+	position    uint64
+	tail        []byte     // all records up to there that it has got
+	parts       []*replica // of processes that its owner has taken over, which have become a part of it
+	frozen      bool       // its owner was taken over
+	ended       bool
+	applyQueue
 }
 
 const (
 	// breaks is how often a link breaks at a frame, as a part of how often messages are dropped.
-	breaks = 0.05
+	linkBreakRate = 0.05
 	// lostAtCrash is how often the rest is lost of what a process has sent before it crashed, at each frame.
-	lostAtCrash = 0.3
+	crashLossRate = 0.3
 )
 
-func newLink(from, to *process) *link {
-	l := &link{from: from, to: to}
-	l.there, l.back = pipe{l: l, from: from, to: to}, pipe{l: l, from: to, to: from}
+func newReplicationLink(from, to *process) *replicationLink {
+	l := &replicationLink{from: from, to: to}
+	l.outbound, l.inbound = pipe{l: l, from: from, to: to}, pipe{l: l, from: to, to: from}
 	return l
 }
 
 // put runs f at the other end, after all that was put before.
-func (p *pipe) put(f func()) {
+func (p *pipe) send(f func()) {
 	if p.queue = append(p.queue, f); len(p.queue) > 1 {
 		return
 	}
 	w := p.from.w
 	ms := w.delay()
 	if w.chance(w.o.Faults.Slow) {
-		ms = w.rng.Int64N(slowMost)
+		ms = w.rng.Int64N(maxSlowDelay)
 	}
 	w.after(ms, p.deliver)
 }
@@ -71,15 +71,15 @@ func (p *pipe) put(f func()) {
 func (p *pipe) deliver() {
 	w := p.from.w
 	switch {
-	case !p.to.dead && w.chance(breaks*w.o.Faults.Drop):
-		w.Stats.Broken++
+	case !p.to.dead && w.chance(linkBreakRate*w.o.Faults.Drop):
+		w.Stats.BrokenLinks++
 		p.l.broken = true
-	case p.to.dead, p.from.dead && w.rng.Float64() < lostAtCrash:
+	case p.to.dead, p.from.dead && w.rng.Float64() < crashLossRate:
 		p.l.broken = true
 	}
 	switch {
 	case p.l.broken:
-	case w.net.cut(p.from.number, p.to.number), w.now < p.to.node.pausedUntil, p == &p.l.there && p.l.choked():
+	case w.net.isCut(p.from.number, p.to.number), w.now < p.to.node.pausedUntil, p == &p.l.outbound && p.l.backpressured():
 		w.after(w.between(20, 200), p.deliver)
 	default:
 		p.queue[0]()
@@ -90,66 +90,66 @@ func (p *pipe) deliver() {
 }
 
 // choked tells whether the partner does not read the link, as it has too much to carry out.
-func (l *link) choked() bool { return l.replica != nil && l.replica.paused }
+func (l *replicationLink) backpressured() bool { return l.replica != nil && l.replica.paused }
 
 // silent tells whether the link is of no use any more.
-func (l *link) silent() bool {
+func (l *replicationLink) unresponsive() bool {
 	if n := l.from.node; n.replaced { // the product does not count its own pause; here that would cost the copy as the node fails
 		l.since = max(l.since, min(n.pausedUntil, n.w.now))
 	}
-	return l.broken || l.to.dead || l.unanswered > 0 && l.from.w.now-l.since > maxSilence
+	return l.broken || l.to.dead || l.unacked > 0 && l.from.w.now-l.since > maxSilence
 }
 
 // exchange has the partner do something with its copy, and runs at the owner what that returns.
-func (l *link) exchange(f func(r *replica) func()) {
-	if l.unanswered++; l.unanswered == 1 {
+func (l *replicationLink) roundTrip(f func(r *replica) func()) {
+	if l.unacked++; l.unacked == 1 {
 		l.since = l.from.w.now
 	}
-	l.there.put(func() {
+	l.outbound.send(func() {
 		if !l.open() {
 			l.broken = true
 			return
 		}
 		answer := f(l.replica)
-		l.back.put(func() {
-			l.unanswered, l.since = l.unanswered-1, l.from.w.now
+		l.inbound.send(func() {
+			l.unacked, l.since = l.unacked-1, l.from.w.now
 			answer()
 		})
 	})
 }
 
 // open begins the partner's copy anew, if nothing has come yet, and tells whether the partner takes more.
-func (l *link) open() bool {
+func (l *replicationLink) open() bool {
 	before := l.to.replicas[l.from]
 	if l.replica != nil || before != nil && before.frozen {
 		return l.replica == before && !before.frozen
 	}
-	if awaits(l.to, l.from) { // the product's link would go on with the copy
+	if switchoverPending(l.to, l.from) { // the product's link would go on with the copy
 		return false
 	}
 	if before != nil {
 		before.end().Close()
 	}
-	l.replica = &replica{of: l.from, at: l.to, standby: standby.New(shard.Makers(), l.to.former(l.to.w)), position: l.begin}
+	l.replica = &replica{primary: l.from, at: l.to, standby: standby.New(shard.Makers(), l.to.formerData(l.to.w)), position: l.begin}
 	l.to.replicas[l.from] = l.replica
 	return true
 }
 
 // send sends a frame of package standby.
-func (l *link) send(frame []byte) {
-	l.exchange(func(r *replica) func() {
-		r.take(frame)
-		r.carryOut(chore{size: len(frame), do: func() { r.apply(frame) }})
+func (l *replicationLink) send(frame []byte) {
+	l.roundTrip(func(r *replica) func() {
+		r.receive(frame)
+		r.enqueue(applyItem{size: len(frame), do: func() { r.apply(frame) }})
 		position := r.position
 		return func() { l.acknowledged(position) }
 	})
 }
 
 // take notes how far a frame brings the log.
-func (r *replica) take(frame []byte) {
+func (r *replica) receive(frame []byte) {
 	if records, end := standby.ParseRecords(frame); end != 0 {
 		if begin := end - uint64(len(records)); begin != r.position {
-			r.at.w.fail("node %d has the log of %d up to %d, and gets it from %d", r.at.number, r.of.number, r.position, begin)
+			r.at.w.fail("node %d has the log of %d up to %d, and gets it from %d", r.at.number, r.primary.number, r.position, begin)
 		}
 		r.position, r.tail = end, append(r.tail, records...)
 	}
@@ -158,34 +158,34 @@ func (r *replica) take(frame []byte) {
 // apply carries out a frame.
 func (r *replica) apply(frame []byte) {
 	if err := r.standby.Apply(frame); err != nil {
-		r.at.w.fail("node %d, copy of %d: %v", r.at.number, r.of.number, err)
+		r.at.w.fail("node %d, copy of %d: %v", r.at.number, r.primary.number, err)
 	}
 }
 
 // question is exchange for what the partner does once it has carried out all frames before, and those of the copy that needs returns, if that is not nil.
-func (l *link) question(needs func() *replica, f func(r *replica) func()) {
-	l.exchange(func(r *replica) func() {
+func (l *replicationLink) query(needs func() *replica, f func(r *replica) func()) {
+	l.roundTrip(func(r *replica) func() {
 		var answer func()
 		late := false
-		r.carryOut(chore{size: 1, needs: needs, do: func() {
+		r.enqueue(applyItem{size: 1, dependsOn: needs, do: func() {
 			if answer = f(r); late {
 				r.at.w.Stats.LateResponses++
-				l.back.put(func() {
-					l.questions--
+				l.inbound.send(func() {
+					l.pendingQueries--
 					answer()
 				})
 			}
 		}})
 		if late = answer == nil; late {
-			return func() { l.questions++ }
+			return func() { l.pendingQueries++ }
 		}
 		return answer
 	})
 }
 
 // ask asks which shards the partner has, with their epochs, and which are arriving there.
-func (l *link) ask(then func(has map[int]uint64, arriving []int)) {
-	l.question(nil, func(r *replica) func() {
+func (l *replicationLink) queryShards(then func(has map[int]uint64, arriving []int)) {
+	l.query(nil, func(r *replica) func() {
 		has, arriving := r.standby.Epochs(), r.standby.Arriving()
 		return func() { then(has, arriving) }
 	})
@@ -206,30 +206,30 @@ func (r *replica) end() *replay.State {
 // promoted checks a takeover that the catalog has just carried out: only a copy that was in sync takes over, and only from a process
 // that cannot serve.
 func (w *World) checkFailover(before *directory.Topology, e *catalog.Entry) {
-	s := w.arbiter.real.state
-	dead, heir := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
-	was := w.arbiter.run[dead.IncarnationID]
-	if !dead.HasInSyncReplica(&heir.Member) {
-		w.fail("node %d takes over from %d, and has no copy in sync", heir.Number, dead.Number)
+	s := w.control.catalog.state
+	dead, successor := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
+	was := w.control.processes[dead.IncarnationID]
+	if !dead.HasInSyncReplica(&successor.Member) {
+		w.fail("node %d takes over from %d, and has no copy in sync", successor.Number, dead.Number)
 	}
 	if was == nil {
 		return // it has ended before it knew that it was a member
 	}
-	w.onPromotion(was, w.arbiter.run[heir.IncarnationID])
+	w.onPromotion(was, w.control.processes[successor.IncarnationID])
 	if !was.dead && was.node.replaced {
 		w.Stats.Outlived++
 	}
-	if was.deposed = true; !was.dead && was.thawed == 0 && was.lease.Valid(was.node.monotonic()) {
+	if was.superseded = true; !was.dead && was.thawed == 0 && was.lease.Valid(was.node.monotonic()) {
 		w.fail("node %d is taken over, and has a lease", dead.Number)
 	}
 }
 
 // checkCopies checks the invariant on which all hangs: each copy that the catalog counts has the log as far as it was ever safe.
 func (w *World) checkInSyncReplicas() {
-	d := &w.arbiter.topo
+	d := &w.control.topo
 	for _, m := range d.Members {
 		for _, c := range m.InSync {
-			primary, at := w.arbiter.run[m.IncarnationID], w.arbiter.run[c.IncarnationID]
+			primary, at := w.control.processes[m.IncarnationID], w.control.processes[c.IncarnationID]
 			if c.Member == 0 || at.dead {
 				continue
 			}
@@ -243,11 +243,11 @@ func (w *World) checkInSyncReplicas() {
 
 // protected tells whether all shards are in a copy that the catalog counts and nobody is about to drop, so that any one node may fail, or with three copies any two.
 func (w *World) fullyReplicated() bool {
-	d := &w.arbiter.topo
+	d := &w.control.topo
 	for _, m := range d.Members {
 		p := w.nodes[m.Number].p
-		if p == nil || p.incarnation != m.Incarnation || p.restsSince != 0 || m.Restarting || p.switchover != nil || !inRing(d, &m) ||
-			slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && (!o.inSync || o.silent()) }) {
+		if p == nil || p.incarnation != m.Incarnation || p.stoppingSince != 0 || m.Restarting || p.switchover != nil || !hasPlacedReplicas(d, &m) ||
+			slices.ContainsFunc(p.senders, func(o *replicaSender) bool { return o.gatesOutput && (!o.inSync || o.unresponsive()) }) {
 			return false
 		}
 	}

@@ -8,13 +8,13 @@ import (
 // move is a shard on its way, at its source. The data goes in one piece once the shard
 // is sealed; the catalog then says whose it is.
 type move struct {
-	id     uint64
-	shard  int
-	to     directory.MemberNumber
-	since  int64
-	sent   bool // the data is at the target
-	asked  bool // the catalog was asked to commit: only it knows how the move ends
-	giveUp bool
+	id             uint64
+	shard          int
+	to             directory.MemberNumber
+	since          int64
+	sent           bool // the data is at the target
+	commitProposed bool // the catalog was asked to commit: only it knows how the move ends
+	aborted        bool
 }
 
 const (
@@ -33,7 +33,7 @@ func (p *process) moving() bool {
 }
 
 // followMove begins or ends the move of a shard as the directory says.
-func (p *process) followMove(i int, assigned *directory.Assignment) {
+func (p *process) updateMove(i int, assigned *directory.Assignment) {
 	if m := p.moves[i]; m != nil && (assigned.MoveTarget == 0 || assigned.MoveID != m.id || assigned.Primary != p.number) {
 		p.moves[i] = nil
 		if s := p.shards[i]; assigned.Primary == p.number && !s.engine.Closed() {
@@ -42,9 +42,9 @@ func (p *process) followMove(i int, assigned *directory.Assignment) {
 			s.engine.Unseal()
 		}
 	}
-	if s := p.shards[i]; p.w.o.Whole && s != nil && s.brought != 0 && s.brought != assigned.MoveID {
+	if s := p.shards[i]; p.w.o.RealCatalog && s != nil && s.importedMove != 0 && s.importedMove != assigned.MoveID {
 		s.engine.AbortImport()
-		s.brought = 0
+		s.importedMove = 0
 	}
 	if assigned.Primary == p.number && assigned.MoveTarget != 0 && p.moves[i] == nil {
 		p.moves[i] = &move{id: assigned.MoveID, shard: i, to: assigned.MoveTarget, since: p.w.now}
@@ -54,7 +54,7 @@ func (p *process) followMove(i int, assigned *directory.Assignment) {
 func (p *process) tickMoves() {
 	for _, m := range p.moves {
 		if m != nil {
-			p.shard(m.shard).take(func() { m.tick(p) })
+			p.shard(m.shard).enqueue(func() { m.tick(p) })
 		}
 	}
 }
@@ -66,15 +66,15 @@ func (m *move) tick(p *process) {
 	}
 	e.Seal()
 	switch {
-	case m.asked:
-		m.ask(p)
-	case m.sent || m.giveUp:
+	case m.commitProposed:
+		m.proposeCommit(p)
+	case m.sent || m.aborted:
 	case e.Sealed():
 		m.send(p)
 	}
-	if !m.asked && p.w.now-m.since > sealTimeout {
-		m.giveUp = true
-		p.w.arbiter.end(p, m, false)
+	if !m.commitProposed && p.w.now-m.since > sealTimeout {
+		m.aborted = true
+		p.w.control.proposeMoveEnd(p, m, false)
 	}
 }
 
@@ -82,7 +82,7 @@ func (m *move) tick(p *process) {
 func (m *move) send(p *process) {
 	e := p.shards[m.shard].engine
 	s := p.connTo(m.to)
-	if s == nil || p.w.o.Whole && s.to.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
+	if s == nil || p.w.o.RealCatalog && s.to.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
 		return
 	}
 	e.BeginExport(m.id)
@@ -104,17 +104,17 @@ func (m *move) send(p *process) {
 	arrived := func() {
 		s.to.run(func() {
 			if s.to.receive(m, chunks) {
-				s.to.gate(s.to.last(), func() { p.w.net.once(m.to, p.number, func() { p.run(func() { m.ask(p) }) }) })
+				s.to.gate(s.to.last(), func() { p.w.net.sendOnce(m.to, p.number, func() { p.run(func() { m.proposeCommit(p) }) }) })
 			}
 		})
 	}
-	p.gate(p.last(), func() { p.w.net.once(p.number, m.to, arrived) })
+	p.gate(p.last(), func() { p.w.net.sendOnce(p.number, m.to, arrived) })
 }
 
 // receive takes the data at the target.
 func (p *process) receive(m *move, chunks [][]byte) bool {
 	s := p.shard(m.shard)
-	if !s.engine.Closed() || p.w.o.Whole && p.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
+	if !s.engine.Closed() || p.w.o.RealCatalog && p.env.Topology.Load().Assignments[m.shard].MoveID != m.id {
 		return false
 	}
 	s.engine.BeginImport(m.id, shard.Makers())
@@ -124,15 +124,15 @@ func (p *process) receive(m *move, chunks [][]byte) bool {
 			return false
 		}
 	}
-	s.brought = m.id
+	s.importedMove = m.id
 	return s.engine.ImportComplete()
 }
 
 // ask has the catalog commit, again and again until the directory shows the outcome.
-func (m *move) ask(p *process) {
-	if p.moves[m.shard] != m || m.giveUp {
+func (m *move) proposeCommit(p *process) {
+	if p.moves[m.shard] != m || m.aborted {
 		return
 	}
-	m.asked = true
-	p.w.arbiter.end(p, m, true)
+	m.commitProposed = true
+	p.w.control.proposeMoveEnd(p, m, true)
 }

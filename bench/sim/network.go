@@ -14,7 +14,7 @@ type network struct {
 	cuts [][]int // by sender and receiver: how many cuts are in the way
 }
 
-func (n *network) cut(from, to directory.MemberNumber) bool {
+func (n *network) isCut(from, to directory.MemberNumber) bool {
 	return n.cuts != nil && n.cuts[from][to] > 0
 }
 
@@ -24,7 +24,7 @@ func (n *network) send(from, to directory.MemberNumber, deliver func()) {
 	w := n.w
 	w.Stats.Messages++
 	if from != 0 && to != 0 && from != to {
-		if w.crossed++; w.crossed == w.o.CutAt {
+		if w.peerMessages++; w.peerMessages == w.o.CutAt {
 			w.Stats.Cuts++
 			n.sever([][2]directory.MemberNumber{{from, to}, {to, from}}, w.cutDuration())
 		}
@@ -34,15 +34,15 @@ func (n *network) send(from, to directory.MemberNumber, deliver func()) {
 		if w.chance(w.o.Faults.Drop) {
 			copies = 0
 			w.Stats.Dropped++
-		} else if w.chance(w.o.Faults.Double) {
+		} else if w.chance(w.o.Faults.Duplicate) {
 			copies = 2
-			w.Stats.Doubled++
+			w.Stats.Duplicated++
 		}
 	}
 	for range copies {
 		ms := w.delay()
 		if from != to && w.chance(w.o.Faults.Slow) {
-			ms = w.rng.Int64N(slowMost)
+			ms = w.rng.Int64N(maxSlowDelay)
 			w.Stats.Slowed++
 		}
 		w.after(ms, func() { n.arrive(from, to, deliver) })
@@ -51,7 +51,7 @@ func (n *network) send(from, to directory.MemberNumber, deliver func()) {
 
 func (n *network) arrive(from, to directory.MemberNumber, deliver func()) {
 	switch {
-	case !n.cut(from, to):
+	case !n.isCut(from, to):
 		deliver()
 	case n.w.rng.IntN(2) == 0: // it is sent again by the transport
 		n.w.after(n.w.between(20, 200), func() { n.arrive(from, to, deliver) })
@@ -70,8 +70,8 @@ func (n *network) sever(links [][2]directory.MemberNumber, ms int64) {
 	for _, l := range links {
 		cuts[l[0]][l[1]]++
 		n.w.trace("cut %d → %d", l[0], l[1])
-		n.notice(l[0], l[1])
-		n.notice(l[1], l[0])
+		n.detectBreak(l[0], l[1])
+		n.detectBreak(l[1], l[0])
 	}
 	n.w.after(ms, func() {
 		for _, l := range links {
@@ -82,13 +82,13 @@ func (n *network) sever(links [][2]directory.MemberNumber, ms int64) {
 }
 
 // notice has a node find out that its stream to another is broken, if it still is.
-func (n *network) notice(at, about directory.MemberNumber) {
+func (n *network) detectBreak(at, about directory.MemberNumber) {
 	if at == 0 || about == 0 {
 		return
 	}
 	n.w.after(n.w.between(200, 1500), func() {
-		if p := n.w.nodes[at].p; p != nil && (n.cut(at, about) || n.cut(about, at)) {
-			p.broken(about, !n.w.o.Lasting)
+		if p := n.w.nodes[at].p; p != nil && (n.isCut(at, about) || n.isCut(about, at)) {
+			p.dropStream(about, !n.w.o.LastingCut)
 		}
 	})
 }
@@ -96,23 +96,23 @@ func (n *network) notice(at, about directory.MemberNumber) {
 func (n *network) heal() { n.cuts = nil }
 
 // strike lets something happen to the nodes.
-func (w *World) strike() {
+func (w *World) injectFaults() {
 	f := &w.o.Faults
 	for _, n := range w.nodes[1:] {
-		n.watch()
+		n.updateHealth()
 	}
-	if w.chance(f.Cut) && !w.net.losing() {
-		w.cutSome()
+	if w.chance(f.Cut) && !w.net.recentDataLoss() {
+		w.cutRandomLinks()
 	}
-	if n := w.someNode(); w.chance(f.Pause) && n.mayFail() {
+	if n := w.randomNode(); w.chance(f.Pause) && n.mayFail() {
 		w.Stats.Pauses++
-		n.pause(w.between(50, pauseMost))
+		n.pause(w.between(50, maxPause))
 	}
-	if n := w.someNode(); w.chance(f.Crash) && n.mayFail() && (n.disk != nil || !w.net.severed()) {
-		n.crash(w.between(50, downMost))
+	if n := w.randomNode(); w.chance(f.Crash) && n.mayFail() && (n.disk != nil || !w.net.anyCut()) {
+		n.crash(w.between(50, maxDowntime))
 	}
 	if w.chance(f.Move) {
-		w.arbiter.move()
+		w.control.startMove()
 	}
 	if w.chance(f.GracefulRestart) {
 		w.gracefulRestart()
@@ -120,33 +120,33 @@ func (w *World) strike() {
 	if w.chance(f.Blackout) {
 		w.blackout()
 	}
-	if w.chance(f.Second) {
+	if w.chance(f.DoubleFailure) {
 		w.startDoubleFailure()
 	}
-	if w.chance(f.Twin) {
+	if w.chance(f.DuplicateProcess) {
 		w.startDuplicate()
 	}
-	if w.chance(f.Jump) {
-		w.someNode().jumpClock()
+	if w.chance(f.ClockJump) {
+		w.randomNode().jumpClock()
 	}
 	if w.chance(f.Freeze) {
-		if n := w.someNode(); n.mayFail() {
+		if n := w.randomNode(); n.mayFail() {
 			n.freeze()
 		}
 	}
-	if w.chance(f.Full) {
-		w.someNode().fullUntil = w.now + w.between(50, cutMost)
+	if w.chance(f.OutOfMemory) {
+		w.randomNode().fullUntil = w.now + w.between(50, maxCut)
 	}
-	if w.chance(f.Behind) {
-		w.someNode().slowDown()
+	if w.chance(f.ApplyLag) {
+		w.randomNode().slowDown()
 	}
 }
 
-func (w *World) someNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }
+func (w *World) randomNode() *node { return w.nodes[1+w.rng.IntN(w.o.Nodes)] }
 
 // cutSome cuts links. Those to and from the arbiter may take a node down.
-func (w *World) cutSome() {
-	links := w.someLinks()
+func (w *World) cutRandomLinks() {
+	links := w.randomLinks()
 	one := len(links) == 1
 	for _, l := range links {
 		if l[0] == l[1] || l[0] == 0 && !w.nodes[l[1]].mayFail() || l[1] == 0 && !w.nodes[l[0]].mayFail() {
@@ -157,20 +157,20 @@ func (w *World) cutSome() {
 	if one || w.net.oneWay(links) {
 		w.Stats.OneWay++
 	}
-	w.net.sever(links, w.between(50, cutMost))
+	w.net.sever(links, w.between(50, maxCut))
 }
 
 // losing tells that a node has lost its data a short while ago. It may have been the only one that would not commit
 // a saga, which nobody who is cut off from the coordinator can know.
-func (n *network) losing() bool {
+func (n *network) recentDataLoss() bool {
 	w := n.w
 	return slices.ContainsFunc(w.nodes[1:], func(n *node) bool {
-		return n.disk == nil && n.incarnations > 0 && (n.p == nil || n.incarnations > 1 && w.now < n.started+convalescence)
+		return n.disk == nil && n.incarnations > 0 && (n.p == nil || n.incarnations > 1 && w.now < n.started+recoveryTime)
 	})
 }
 
 // severed tells that a link is cut.
-func (n *network) severed() bool {
+func (n *network) anyCut() bool {
 	return slices.ContainsFunc(n.cuts, func(from []int) bool { return slices.Max(from) > 0 })
 }
 
@@ -188,11 +188,11 @@ func (n *network) oneWay(links [][2]directory.MemberNumber) bool {
 
 // watch notes whether the node is in trouble, of which it, and what others know of it,
 // recovers only after a while.
-func (n *node) watch() {
+func (n *node) updateHealth() {
 	w := n.w
-	if n.p == nil || !n.p.serving() || w.net.cut(n.number, 0) || w.net.cut(0, n.number) ||
-		w.arbiter.topo.Member(n.number).State != directory.Up {
-		n.illUntil = w.now + convalescence
+	if n.p == nil || !n.p.serving() || w.net.isCut(n.number, 0) || w.net.isCut(0, n.number) ||
+		w.control.topo.Member(n.number).State != directory.Up {
+		n.unhealthyUntil = w.now + recoveryTime
 	}
 }
 
@@ -202,24 +202,24 @@ func (n *node) mayFail() bool {
 	if n.disk != nil && !n.w.o.Replicated {
 		return true
 	}
-	if n.w.o.Whole { // the next may fail as soon as the last one's shards have copies again
+	if n.w.o.RealCatalog { // the next may fail as soon as the last one's shards have copies again
 		return n.w.healed() && !slices.ContainsFunc(n.w.nodes[1:], func(o *node) bool {
 			return !o.p.reachesQuorum() || !o.p.lease.Valid(o.monotonic()+catalog.LeaseDuration/2)
 		})
 	}
 	for _, o := range n.w.nodes[1:] {
-		if o != n && n.w.now < o.illUntil {
+		if o != n && n.w.now < o.unhealthyUntil {
 			return false
 		}
 	}
-	n.illUntil = max(n.illUntil, n.w.now+convalescence)
+	n.unhealthyUntil = max(n.unhealthyUntil, n.w.now+recoveryTime)
 	return true
 }
 
 // someLinks returns links to cut: one direction of one, all of a node in one
 // direction or in both, and perhaps its way to the arbiter too.
-func (w *World) someLinks() (links [][2]directory.MemberNumber) {
-	a := w.someNode().number
+func (w *World) randomLinks() (links [][2]directory.MemberNumber) {
+	a := w.randomNode().number
 	if w.rng.IntN(3) == 0 {
 		b := directory.MemberNumber(w.rng.IntN(w.o.Nodes + 1))
 		return [][2]directory.MemberNumber{{a, b}}
@@ -237,7 +237,7 @@ func (w *World) someLinks() (links [][2]directory.MemberNumber) {
 }
 
 // once brings a message that has no answer and must not come twice.
-func (n *network) once(from, to directory.MemberNumber, deliver func()) {
+func (n *network) sendOnce(from, to directory.MemberNumber, deliver func()) {
 	if n.w.chance(n.w.o.Faults.Drop) {
 		return
 	}

@@ -10,21 +10,21 @@ import (
 
 // node is a machine: it outlives its processes, one after the other.
 type node struct {
-	w            *World
-	number       directory.MemberNumber
-	started      int64 // its last process
-	incarnations uint64
-	pausedUntil  int64
-	illUntil     int64                       // it is in trouble, or was a short while ago
-	boot         uint64                      // counts the starts of the machine
-	rewound      uint64                      // where it has cut off its log since then, 0: nowhere
-	sagas        []*coordinator.Coordinators // of all its processes
-	p            *process                    // nil while none runs
-	disk         *disk.Memory                // what its processes have written, nil: it has none
-	truth        truth                       // what that must have
-	strain
+	w              *World
+	number         directory.MemberNumber
+	started        int64 // its last process
+	incarnations   uint64
+	pausedUntil    int64
+	unhealthyUntil int64                       // it is in trouble, or was a short while ago
+	boot           uint64                      // counts the starts of the machine
+	truncatedAt    uint64                      // where it has cut off its log since then, 0: nowhere
+	sagas          []*coordinator.Coordinators // of all its processes
+	p              *process                    // nil while none runs
+	disk           *disk.Memory                // what its processes have written, nil: it has none
+	digests        digestHistory               // what that must have
+	replicaFaults
 	clocks
-	twin
+	duplicateState
 }
 
 // process is what runs on a node: a gateway for clients, coordinators, and shards,
@@ -36,25 +36,25 @@ type process struct {
 	incarnation uint64
 	dead        bool
 
-	thawed int64         // when its clocks went on that had stood still, so that its lease may outlast a takeover; 0: never
-	beats  uint64        // heartbeats sent
-	lease  catalog.Lease // by its node's monotonic clock
+	thawed     int64         // when its clocks went on that had stood still, so that its lease may outlast a takeover; 0: never
+	heartbeats uint64        // heartbeats sent
+	lease      catalog.Lease // by its node's monotonic clock
 
 	env   *saga.Env
 	sagas *coordinator.Coordinators
 
-	batcher    *coordinator.Batcher
-	submitted  map[*saga.Call]*op // whose sagas are to begin
-	tickets    map[uint64]*op     // that the loop drives
-	lastTicket uint64
-	inTurn     bool // a coordinator is at its turn
-	outlets    outlets
+	batcher       *coordinator.Batcher
+	submitted     map[*saga.Call]*op // whose sagas are to begin
+	tickets       map[uint64]*op     // that the loop drives
+	lastTicket    uint64
+	inCoordinator bool // a coordinator is at its turn
+	conns         gatedConns
 
 	storage
 	shards []*shardNode // nil: it was never here
 	peers  []*peerConn  // by number, nil: none just now
 	moves  []*move      // by shard, of which it is the source
-	reach
+	reachability
 }
 
 // start starts a process.
@@ -73,20 +73,20 @@ func (n *node) start() {
 	n.started = w.now
 	p := &process{
 		w: w, node: n, number: n.number, incarnation: n.incarnations, env: n.w.o.Setup.newEnv(n.number), submitted: map[*saga.Call]*op{}, tickets: map[uint64]*op{},
-		shards: make([]*shardNode, w.o.Setup.shards),
-		peers:  make([]*peerConn, len(w.nodes)),
-		moves:  make([]*move, w.o.Setup.shards),
-		reach:  reach{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
+		shards:       make([]*shardNode, w.o.Setup.shards),
+		peers:        make([]*peerConn, len(w.nodes)),
+		moves:        make([]*move, w.o.Setup.shards),
+		reachability: reachability{make([]bool, len(w.nodes)), make([]int64, len(w.nodes))},
 	}
-	p.env.Liveness.Clock = func() int64 { return w.now - n.missed }
+	p.env.Liveness.Clock = func() int64 { return w.now - n.frozenFor }
 	p.env.Liveness.Fenced = func() bool { return !p.serving() }
 	if w.o.Slices {
 		p.env.Slices = saga.SliceLimits{MaxInline: 1, PerStep: 2}
 	}
 	p.open(p)
-	p.sagas = coordinator.New(p.env, base{p})
+	p.sagas = coordinator.New(p.env, simRuntime{p})
 	n.sagas = append(n.sagas, p.sagas)
-	p.sagas.SetPeers(links{p})
+	p.sagas.SetPeers(peerLinks{p})
 	if p.recoveredTxns != nil {
 		p.recoveredTxns.RestoreParticipants(p.sagas)
 	}
@@ -94,7 +94,7 @@ func (n *node) start() {
 	n.p = p
 	w.trace("node %d starts process %d", n.number, p.incarnation)
 	w.after(w.delay(), func() { p.every(catalog.HeartbeatInterval, p.heartbeat) })
-	p.every(machineTick, func() {
+	p.every(coordinatorTick, func() {
 		if p.sagas.Tick(p.clock()); !p.serving() {
 			p.fence()
 		}
@@ -105,10 +105,10 @@ func (n *node) start() {
 				s.tick()
 			}
 		}
-		p.settle() // also a node without shards has records: of the promises that it has taken over
+		p.scheduleWrite() // also a node without shards has records: of the promises that it has taken over
 	})
 	p.every(moveTick, p.tickMoves)
-	if w.o.Whole && w.o.Replicated {
+	if w.o.RealCatalog && w.o.Replicated {
 		p.every(replicationTick, func() { p.tickReplication() })
 	}
 }
@@ -122,12 +122,12 @@ func (n *node) crash(ms int64) {
 	n.w.Stats.Crashes++
 	n.w.trace("node %d crashes", n.number)
 	p.stallReplicas(maxFailoverStall)
-	end := p.drive.crash(p.written)
+	end := p.driver.crash(p.written)
 	switch o := &n.w.o; {
-	case p.cut != nil:
-		p.forget(*p.cut)
-	case !(o.Whole && o.Replicated) && n.w.ledger == nil: // else its heir tells how much is lost, or the ledger
-		p.forget(end)
+	case p.logEnd != nil:
+		p.discardHistoryAfter(*p.logEnd)
+	case !(o.RealCatalog && o.Replicated) && n.w.ledger == nil: // else its heir tells how much is lost, or the ledger
+		p.discardHistoryAfter(end)
 	}
 	p.close()
 	n.p, n.pausedUntil = nil, 0
@@ -136,7 +136,7 @@ func (n *node) crash(ms int64) {
 			peer := o.p
 			n.w.after(n.w.between(0, 30), func() {
 				if s := peer.peers[n.number]; s != nil && s.to == p {
-					peer.broken(n.number, false)
+					peer.dropStream(n.number, false)
 				}
 			})
 		}
@@ -144,8 +144,8 @@ func (n *node) crash(ms int64) {
 	for _, c := range n.w.clients {
 		c.disconnected(p)
 	}
-	if n.w.calm { // it was the last that goes wrong
-		ms, n.w.calmedAt = min(ms, downMost), 0
+	if n.w.faultsStopped { // it was the last that goes wrong
+		ms, n.w.convergedAt = min(ms, maxDowntime), 0
 	}
 	n.w.after(ms, func() {
 		if n.p == nil && !n.replaced {
@@ -181,7 +181,7 @@ func (n *node) pause(ms int64) {
 		if peer := o.p; peer != nil && o != n && ms > 1000 { // they suspect it
 			n.w.after(n.w.between(700, 1500), func() {
 				if n.w.now < n.pausedUntil {
-					peer.broken(n.number, true)
+					peer.dropStream(n.number, true)
 				}
 			})
 		}
@@ -231,8 +231,8 @@ func (p *process) renew(change func(*catalog.Lease)) {
 	if change(&p.lease); lapsed && p.lease.Valid(p.node.monotonic()) {
 		p.env.Liveness.LeaseRegained()
 		for _, c := range p.w.clients {
-			if c.at == p && c.claim != nil {
-				c.anew()
+			if c.at == p && c.wait != nil {
+				c.retryBlocked()
 			}
 		}
 	}
@@ -251,23 +251,23 @@ func (p *process) joined() bool {
 }
 
 func (p *process) heartbeat() {
-	seq := p.beat()
+	seq := p.nextHeartbeat()
 	if !p.isolated() {
-		p.w.net.send(p.number, 0, func() { p.w.arbiter.heartbeat(p, seq) })
+		p.w.net.send(p.number, 0, func() { p.w.control.heartbeat(p, seq) })
 	}
 }
 
 // beat notes that a heartbeat is about to be sent, and returns its number.
-func (p *process) beat() uint64 {
-	p.beats++
-	p.lease.Sent(p.beats, p.node.monotonic())
-	return p.beats
+func (p *process) nextHeartbeat() uint64 {
+	p.heartbeats++
+	p.lease.Sent(p.heartbeats, p.node.monotonic())
+	return p.heartbeats
 }
 
 // follow takes a newer directory, as coordinator.Node does.
-func (p *process) follow(d *directory.Topology) {
+func (p *process) applyTopology(d *directory.Topology) {
 	if p.promotion.resume != nil {
-		p.promotion.later = append(p.promotion.later, d)
+		p.promotion.deferred = append(p.promotion.deferred, d)
 		return
 	}
 	before := p.env.Topology.Load()
@@ -276,7 +276,7 @@ func (p *process) follow(d *directory.Topology) {
 	}
 	applied := func() { p.renew(func(l *catalog.Lease) { l.Applied(d.Epoch) }) }
 	if !p.joined() {
-		if me := before.LocalMember(); p.w.o.Faults.Closing && me != nil && me.Incarnation == p.incarnation {
+		if me := before.LocalMember(); p.w.o.Faults.CloseOnFailover && me != nil && me.Incarnation == p.incarnation {
 			p.stepDown()
 		}
 		applied()
@@ -294,17 +294,17 @@ func (p *process) applyAssignments(before, d *directory.Topology) {
 		switch assigned := d.Assignments[i]; {
 		case assigned.Primary != p.number:
 			if p.drop(i); p.shards[i] != nil {
-				p.shards[i].leave()
+				p.shards[i].close()
 			}
 		case before.Assignments[i] != assigned:
-			p.shard(i).enter(&assigned)
+			p.shard(i).open(&assigned)
 		}
-		p.followMove(i, &d.Assignments[i])
+		p.updateMove(i, &d.Assignments[i])
 	}
 	p.updatePeers(d)
 	for _, c := range p.w.clients {
 		if c.at == p {
-			c.replaced(before, d)
+			c.onTopologyChange(before, d)
 		}
 	}
 }
@@ -320,11 +320,11 @@ func (p *process) shard(i int) *shardNode {
 // stream is a connection to a process of another node, over which everything of the
 // data path goes. It breaks, and is dialled again.
 type peerConn struct {
-	to     *process
-	asked  map[*forwarded]bool // requests that have no answer yet
-	order  []*forwarded
-	served *outlet // its other end
-	gated  int     // bytes of orders and answers that wait for the log at this end
+	to        *process
+	inFlight  map[*forwarded]bool // requests that have no answer yet
+	order     []*forwarded
+	remoteEnd *gatedConn // its other end
+	gated     int        // bytes of orders and answers that wait for the log at this end
 }
 
 // stream returns what leads to a node just now, nil if there is nothing.
@@ -336,20 +336,20 @@ func (p *process) connTo(to directory.MemberNumber) *peerConn {
 }
 
 // broken ends the stream to a node. What was asked of it has an unknown outcome.
-func (p *process) broken(to directory.MemberNumber, suspected bool) {
+func (p *process) dropStream(to directory.MemberNumber, suspect bool) {
 	s := p.peers[to]
 	if p.dead {
 		return
 	}
-	p.suspected[to] = p.suspected[to] || suspected
+	p.suspected[to] = p.suspected[to] || suspect
 	if s == nil {
 		return
 	}
-	p.peers[to], p.lost[to] = nil, p.w.now
+	p.peers[to], p.lostSince[to] = nil, p.w.now
 	p.w.trace("node %d: the stream to %d is broken", p.number, to)
 	for _, f := range s.order {
-		if s.asked[f] {
-			f.unknown()
+		if s.inFlight[f] {
+			f.connectionLost()
 		}
 	}
 	p.dial(to)
@@ -364,12 +364,12 @@ func (p *process) updatePeers(d *directory.Topology) {
 			continue
 		}
 		if s := p.peers[m.Number]; s != nil && (m.State == directory.Down || s.to.incarnation != m.Incarnation) {
-			p.broken(m.Number, false)
+			p.dropStream(m.Number, false)
 		}
 		if m.State == directory.Down {
-			p.lost[m.Number] = 0
-		} else if p.lost[m.Number] == 0 {
-			p.lost[m.Number] = p.w.now
+			p.lostSince[m.Number] = 0
+		} else if p.lostSince[m.Number] == 0 {
+			p.lostSince[m.Number] = p.w.now
 		}
 		p.dial(m.Number)
 	}
@@ -378,7 +378,7 @@ func (p *process) updatePeers(d *directory.Topology) {
 // connect opens a stream at once.
 func (p *process) connect(to *process) {
 	p.suspected[to.number] = false
-	p.peers[to.number] = &peerConn{to: to, asked: map[*forwarded]bool{}, served: newOutlet(to, true)}
+	p.peers[to.number] = &peerConn{to: to, inFlight: map[*forwarded]bool{}, remoteEnd: newGatedConn(to, true)}
 }
 
 // dial tries to open a stream, again and again while the directory says that the node
@@ -390,7 +390,7 @@ func (p *process) dial(to directory.MemberNumber) {
 			return
 		}
 		if other == nil || other.incarnation != m.Incarnation || p.w.now < other.node.pausedUntil ||
-			p.w.net.cut(p.number, to) || p.w.net.cut(to, p.number) {
+			p.w.net.isCut(p.number, to) || p.w.net.isCut(to, p.number) {
 			p.dial(to)
 			return
 		}

@@ -12,86 +12,86 @@ import (
 
 const (
 	// pooled is how many connections all clients have to a process.
-	pooled = 2
+	clientConns = 2
 	// softStream is how many bytes may wait to be sent on a stream, or to be read there, until no more commands are forwarded.
-	softStream = 128
+	maxUnsentBytes = 128
 )
 
 // tight are limits that a few replies reach.
-var tight = changelog.Limits{Output: 24, TotalOutput: 32, Uncommitted: 64}
+var tightLimits = changelog.Limits{Output: 24, TotalOutput: 32, Uncommitted: 64}
 
 // outlets are the connections of a process in a tight world.
-type outlets struct {
-	all     []*outlet
-	clients [pooled]*outlet
+type gatedConns struct {
+	all     []*gatedConn
+	clients [clientConns]*gatedConn
 }
 
 // outlet is a connection that a process reads. nil is one without limits, as in other worlds.
-type outlet struct {
-	p      *process
-	apart  bool // frames that need not wait overtake those that do
-	held   changelog.OutputQueue
-	frames []heldFrame // that held has
-	unread []input
-	reads  int // how many inputs were read
+type gatedConn struct {
+	p         *process
+	unordered bool // frames that need not wait overtake those that do
+	held      changelog.OutputQueue
+	frames    []heldFrame // that held has
+	unread    []input
+	reads     int // how many inputs were read
 }
 
 // heldFrame is a reply or an answer that waits.
 type heldFrame struct {
 	output
 	size  int
-	wrote written
+	wrote logRange
 	reads int // of its outlet when it came
 }
 
 // written are the records that the log has got by an input.
-type written struct{ from, to uint64 }
+type logRange struct{ from, to uint64 }
 
 // input is a command, an order or an answer.
 type input struct {
-	size int
-	take func()
+	size   int
+	handle func()
 }
 
 // newOutlet returns a new connection of a process.
-func newOutlet(p *process, apart bool) *outlet {
-	if !p.w.o.Faults.Tight {
+func newGatedConn(p *process, apart bool) *gatedConn {
+	if !p.w.o.Faults.TightLimits {
 		return nil
 	}
-	o := &outlet{p: p, apart: apart}
-	p.outlets.all = append(p.outlets.all, o)
+	o := &gatedConn{p: p, unordered: apart}
+	p.conns.all = append(p.conns.all, o)
 	return o
 }
 
 // outletOf returns a client's connection to a process.
-func (c *client) connTo(p *process) *outlet {
-	o := &p.outlets.clients[c.index%pooled]
+func (c *client) connTo(p *process) *gatedConn {
+	o := &p.conns.clients[c.index%clientConns]
 	if *o == nil {
-		*o = newOutlet(p, false)
+		*o = newGatedConn(p, false)
 	}
 	return *o
 }
 
 // read has the process take an input, once it reads the connection.
-func (o *outlet) read(size int, take func()) {
+func (o *gatedConn) read(size int, handle func()) {
 	if o == nil {
-		take()
+		handle()
 		return
 	}
-	o.unread = append(o.unread, input{size, take})
+	o.unread = append(o.unread, input{size, handle})
 	if o.resume(); len(o.unread) == 0 {
 		return
 	}
 	s := &o.p.w.Stats
-	if o.apart {
+	if o.unordered {
 		s.PeersStopped++
 	} else {
 		s.ClientsStopped++
 	}
 	switch {
-	case o.held.Len() >= tight.Output:
+	case o.held.Len() >= tightLimits.Output:
 		s.ForOutput++
-	case o.p.outlets.held() >= tight.TotalOutput:
+	case o.p.conns.held() >= tightLimits.TotalOutput:
 		s.ForHeld++
 	default:
 		s.ForUncommitted++
@@ -99,18 +99,18 @@ func (o *outlet) read(size int, take func()) {
 }
 
 // resume reads what waits, until the connection is crowded.
-func (o *outlet) resume() {
-	for p := o.p; len(o.unread) > 0 && !p.dead && (o.held.Empty() || !tight.Exceeded(&o.held, p.outlets.held(), p.log)); {
+func (o *gatedConn) resume() {
+	for p := o.p; len(o.unread) > 0 && !p.dead && (o.held.Empty() || !tightLimits.Exceeded(&o.held, p.conns.held(), p.log)); {
 		next := o.unread[0]
 		o.unread = o.unread[1:]
 		o.reads++
-		next.take()
+		next.handle()
 	}
 }
 
 // send lets output leave a process by a connection, once the log is safe up to a position.
-func (o *outlet) send(p *process, size int, wrote written, out output) {
-	if o == nil || out.after <= p.written && (o.apart || o.held.Empty()) {
+func (o *gatedConn) send(p *process, size int, wrote logRange, out output) {
+	if o == nil || out.after <= p.written && (o.unordered || o.held.Empty()) {
 		p.gate(out.after, out.leave)
 		return
 	}
@@ -120,7 +120,7 @@ func (o *outlet) send(p *process, size int, wrote written, out output) {
 }
 
 // release lets the output go that need not wait any more, and has the connections read again.
-func (all *outlets) release(safe uint64) {
+func (all *gatedConns) release(safe uint64) {
 	for _, o := range all.all {
 		for left := len(o.held.Release(safe)); left > 0; {
 			f := o.frames[0]
@@ -136,7 +136,7 @@ func (all *outlets) release(safe uint64) {
 }
 
 // held returns how many bytes of output wait.
-func (all *outlets) held() (bytes int64) {
+func (all *gatedConns) held() (bytes int64) {
 	for _, o := range all.all {
 		bytes += int64(o.held.Len())
 	}
@@ -144,20 +144,20 @@ func (all *outlets) held() (bytes int64) {
 }
 
 // waits tells whether a connection has output that waits, or input.
-func (all *outlets) waits() bool {
-	return slices.ContainsFunc(all.all, func(o *outlet) bool { return len(o.frames)+len(o.unread) > 0 })
+func (all *gatedConns) waits() bool {
+	return slices.ContainsFunc(all.all, func(o *gatedConn) bool { return len(o.frames)+len(o.unread) > 0 })
 }
 
 // full tells whether a peer is too slow to get more commands. Sockets hold nothing here.
 func (s *peerConn) full() bool {
-	if s.served == nil {
+	if s.remoteEnd == nil {
 		return false
 	}
 	unsent := s.gated
-	for _, in := range s.served.unread {
+	for _, in := range s.remoteEnd.unread {
 		unsent += in.size
 	}
-	return unsent > softStream
+	return unsent > maxUnsentBytes
 }
 
 // checkLimits checks that held output and unsafe records exceed their limits only by what has come of each connection since that was last read: so by
@@ -170,18 +170,18 @@ func (w *World) checkLimits() {
 		}
 		var held int64
 		var unsafe uint64
-		for _, o := range p.outlets.all {
+		for _, o := range p.conns.all {
 			own := 0
 			for _, f := range o.frames {
 				if f.reads < o.reads {
 					own, unsafe = own+f.size, unsafe+f.wrote.to-min(f.wrote.to, max(f.wrote.from, p.log.Committed()))
 				}
 			}
-			if held += int64(own); own >= tight.Output {
+			if held += int64(own); own >= tightLimits.Output {
 				w.fail("node %d has read a connection with %d bytes of held output", p.number, own)
 			}
 		}
-		if held >= tight.TotalOutput || unsafe >= tight.Uncommitted {
+		if held >= tightLimits.TotalOutput || unsafe >= tightLimits.Uncommitted {
 			w.fail("node %d has read connections with %d bytes of held output, and %d of unsafe records", p.number, held, unsafe)
 		}
 	}

@@ -15,7 +15,7 @@ func pair(f Faults, patience int64) func(seed uint64) Options {
 	return func(seed uint64) Options {
 		o := cluster(f)(seed)
 		o.Nodes, o.ReplyTimeout = 3+int(seed/3%2), patience
-		o.CutAt, o.Lasting = 1+int(seed*37%300), true
+		o.CutAt, o.LastingCut = 1+int(seed*37%300), true
 		o.Disks, o.Replicated = seed%3 == 1, seed%3 == 2
 		if !o.Disks && !o.Replicated { // see network.losing
 			o.Faults.Crash = 0

@@ -20,29 +20,29 @@ const (
 	// maxSilence is how long a partner may have something to acknowledge.
 	maxSilence = 1500
 	// askAgain is after how long an entry is proposed again whose result has not come.
-	askAgain = 400
+	reproposeAfter = 400
 	// fillChunk is how many bytes of a shard are copied at a time: so few that much happens during a fill.
 	syncChunk = 24
 	// compares is how often a slot is compared with its copy, in a partnerTick.
-	compares = 0.1
+	compareRate = 0.1
 	// outgrows is how often a copy is given up while its partner is full, in a partnerTick.
-	outgrows = 0.01
+	outOfMemoryRate = 0.01
 )
 
 // partner is another process that is to have a copy of this one's shards.
 type replicaSender struct {
 	p  *process
 	at directory.Replica
-	*link
+	*replicationLink
 	log *changelog.Reader
 
-	gates  bool           // output waits for it, as the catalog may count it
-	inSync bool           // the catalog does
-	guest  bool           // it only gets back the shards that it has lent
-	leaves bool           // it is to be dropped
-	has    map[int]uint64 // epochs of the shards that it had when it last had all
-	until  int64          // an answer is awaited so long, 0: none is
-	sync   *fullSync      // nil: no shard is being copied
+	gatesOutput    bool           // output waits for it, as the catalog may count it
+	inSync         bool           // the catalog does
+	switchBackOnly bool           // it only gets back the shards that it has lent
+	removing       bool           // it is to be dropped
+	epochs         map[int]uint64 // epochs of the shards that it had when it last had all
+	until          int64          // an answer is awaited so long, 0: none is
+	sync           *fullSync      // nil: no shard is being copied
 }
 
 // fill is a copy of a shard that is under way.
@@ -61,20 +61,20 @@ func (p *process) tickReplication() {
 	p.updatePreferredPrimaries(wanted)
 	for _, n := range wanted {
 		at, to := directory.Replica{Member: n, IncarnationID: d.Member(n).IncarnationID}, p.connTo(n)
-		i := slices.IndexFunc(p.partners, func(o *replicaSender) bool { return o.at == at })
+		i := slices.IndexFunc(p.senders, func(o *replicaSender) bool { return o.at == at })
 		if i < 0 && to != nil && to.to.incarnation == d.Member(n).Incarnation && d.Member(n).State != directory.Down {
-			p.partners = append(p.partners, newReplicaSender(p, at, to.to))
+			p.senders = append(p.senders, newReplicaSender(p, at, to.to))
 		}
-		ready = ready && i >= 0 && p.partners[i].inSync
+		ready = ready && i >= 0 && p.senders[i].inSync
 	}
-	for _, o := range slices.Clone(p.partners) {
+	for _, o := range slices.Clone(p.senders) {
 		m := d.Member(o.at.Member)
-		switch unwanted := !o.guest && !slices.Contains(wanted, m.Number) && placement.CanDropReplica(d, m, ready); {
+		switch unwanted := !o.switchBackOnly && !slices.Contains(wanted, m.Number) && placement.CanDropReplica(d, m, ready); {
 		case m.IncarnationID != o.at.IncarnationID: // the catalog has dropped it with its process
-			o.end()
+			o.close()
 		case p.switchover != nil && p.switchover.to == o && p.switchover.step >= proposing: // one entry about it at a time
-		case o.leaves || o.silent() || m.State == directory.Down || unwanted:
-			o.leave()
+		case o.removing || o.unresponsive() || m.State == directory.Down || unwanted:
+			o.remove()
 		default:
 			o.tick()
 		}
@@ -83,9 +83,9 @@ func (p *process) tickReplication() {
 }
 
 func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSender {
-	o := &replicaSender{p: p, at: at, link: newLink(p, to)}
+	o := &replicaSender{p: p, at: at, replicationLink: newReplicationLink(p, to)}
 	o.log = p.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
-		if !o.gates {
+		if !o.gatesOutput {
 			r.Commit(end)
 		}
 		o.send(append(standby.AppendRecordsHeader(nil, end), records...))
@@ -95,7 +95,7 @@ func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSen
 		p.log.RewriteCommit(id)
 	}
 	o.acknowledged = func(position uint64) {
-		if o.gates {
+		if o.gatesOutput {
 			o.log.Commit(position)
 			p.release()
 		}
@@ -106,41 +106,41 @@ func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSen
 // tick does the next thing that the partner needs.
 func (o *replicaSender) tick() {
 	p, d := o.p, o.p.env.Topology.Load()
-	bare := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == p.number && a.UnderReplicated })
+	underReplicated := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == p.number && a.UnderReplicated })
 	switch {
-	case o.full() && p.w.chance(outgrows):
-		p.w.Stats.Outgrown++
-		o.leave()
+	case o.full() && p.w.chance(outOfMemoryRate):
+		p.w.Stats.ReplicasEvicted++
+		o.remove()
 	case o.sync != nil:
-		o.copyMore()
-	case p.w.now < o.until, o.questions > 0:
-	case !o.inSync || bare:
+		o.syncNextChunk()
+	case p.w.now < o.until, o.pendingQueries > 0:
+	case !o.inSync || underReplicated:
 		o.until = p.w.now + maxSilence
 		p.log.Flush()
-		o.ask(func(has map[int]uint64, arriving []int) {
-			if o.until = 0; !o.leaves && o.sync == nil && p.env.Topology.Load().LayoutVersion() == d.LayoutVersion() {
-				o.heard(has, arriving)
+		o.queryShards(func(has map[int]uint64, arriving []int) {
+			if o.until = 0; !o.removing && o.sync == nil && p.env.Topology.Load().LayoutVersion() == d.LayoutVersion() {
+				o.onShardList(has, arriving)
 			}
 		})
-	case p.w.rng.Float64() < compares:
+	case p.w.rng.Float64() < compareRate:
 		o.compare()
 	}
 }
 
 // heard takes the partner's word of what it has. It begins to copy a shard that is missing, or tells the catalog that none is.
-func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
+func (o *replicaSender) onShardList(has map[int]uint64, arriving []int) {
 	p, d := o.p, o.p.env.Topology.Load()
 	var all []directory.StoredShard
 	for i := range d.Assignments {
 		switch s := p.shard(i); {
-		case d.IsLocal(i) && !o.gets(&d.Assignments[i]), o.guest && !d.IsLocal(i):
+		case d.IsLocal(i) && !o.shouldReplicate(&d.Assignments[i]), o.switchBackOnly && !d.IsLocal(i):
 		case s.engine.Closed() && (d.IsLocal(i) || s.engine.Importing(0) && !slices.Contains(arriving, i)):
 			return // it is about to come, and not wholly by the log
 		case s.engine.Closed():
 		case has[i] == s.engine.Epoch():
 			all = append(all, directory.StoredShard{Shard: i, Epoch: has[i]})
 		case o.full():
-			p.w.Stats.Cramped++
+			p.w.Stats.SyncsRefused++
 			return
 		case p.log.DecidedUpTo() >= o.log.From():
 			p.w.Stats.FullSyncs++
@@ -151,21 +151,21 @@ func (o *replicaSender) heard(has map[int]uint64, arriving []int) {
 			return
 		}
 	}
-	if o.has = has; o.guest {
+	if o.epochs = has; o.switchBackOnly {
 		return
 	}
-	if o.gates {
-		o.tell(all)
+	if o.gatesOutput {
+		o.reportInSync(all)
 		return
 	}
-	p.log.Barrier(func(uint64) { o.gates = true }) // the answer to the next question shows that it has all that was ever safe
+	p.log.Barrier(func(uint64) { o.gatesOutput = true }) // the answer to the next question shows that it has all that was ever safe
 }
 
 // full tells whether the partner has no room.
-func (o *replicaSender) full() bool { return !o.p.w.calm && o.p.w.now < o.to.node.fullUntil }
+func (o *replicaSender) full() bool { return !o.p.w.faultsStopped && o.p.w.now < o.to.node.fullUntil }
 
 // copyMore copies the next piece of a shard, as standby.Fill does.
-func (o *replicaSender) copyMore() {
+func (o *replicaSender) syncNextChunk() {
 	f, log := o.sync, o.p.log
 	var ops []byte
 	done := f.scan.Invalidated()
@@ -187,20 +187,20 @@ func (o *replicaSender) copyMore() {
 }
 
 // tell tells the catalog that the partner has these shards, which are all.
-func (o *replicaSender) tell(all []directory.StoredShard) {
-	p, c := o.p, o.p.w.arbiter.real
-	me := c.known(p, p.number)
-	if o.until = p.w.now + askAgain; !o.inSync {
+func (o *replicaSender) reportInSync(all []directory.StoredShard) {
+	p, c := o.p, o.p.w.control.catalog
+	me := c.memberSeenBy(p, p.number)
+	if o.until = p.w.now + reproposeAfter; !o.inSync {
 		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), func(r catalog.Result) {
 			o.until, o.inSync = 0, o.inSync || r.Refused == catalog.Accepted
 		})
 		return
 	}
-	if d := p.env.Topology.Load(); d.ReplicationFactor > 2 && lacking(d, o.at) { // it is a holder until the others have them too
+	if d := p.env.Topology.Load(); d.ReplicationFactor > 2 && lacksPromotedShard(d, o.at) { // it is a holder until the others have them too
 		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), nil)
 	}
 	all = slices.DeleteFunc(all, func(k directory.StoredShard) bool {
-		return slices.ContainsFunc(p.partners, func(o *replicaSender) bool { return o.gates && o.has[k.Shard] != k.Epoch })
+		return slices.ContainsFunc(p.senders, func(o *replicaSender) bool { return o.gatesOutput && o.epochs[k.Shard] != k.Epoch })
 	})
 	c.propose(p, catalog.NewMarkReplicated(me, all), nil)
 }
@@ -221,38 +221,38 @@ func (o *replicaSender) compare() {
 }
 
 // leave has the catalog drop the partner, if that may count it. Until then output waits for it.
-func (o *replicaSender) leave() {
-	p, c := o.p, o.p.w.arbiter.real
-	if !o.leaves {
-		if o.unanswered > 0 && p.node.pausedUntil > o.since { // for its own pause, as the product does not: so the link has failed too
-			p.w.Stats.Broken++
+func (o *replicaSender) remove() {
+	p, c := o.p, o.p.w.control.catalog
+	if !o.removing {
+		if o.unacked > 0 && p.node.pausedUntil > o.since { // for its own pause, as the product does not: so the link has failed too
+			p.w.Stats.BrokenLinks++
 		}
-		if o.choked() && o.silent() {
-			p.w.Stats.Outrun++
+		if o.backpressured() && o.unresponsive() {
+			p.w.Stats.TooSlow++
 		}
-		o.leaves, o.inSync, o.until = true, false, 0
+		o.removing, o.inSync, o.until = true, false, 0
 	}
 	switch {
-	case !o.gates:
-		o.end()
+	case !o.gatesOutput:
+		o.close()
 	case p.w.now >= o.until:
-		o.until = p.w.now + askAgain
-		c.propose(p, catalog.NewReplicaDrop(c.known(p, p.number), o.incarnation(), false), func(r catalog.Result) {
+		o.until = p.w.now + reproposeAfter
+		c.propose(p, catalog.NewReplicaDrop(c.memberSeenBy(p, p.number), o.incarnation(), false), func(r catalog.Result) {
 			if r.Refused == catalog.Accepted {
-				o.end()
+				o.close()
 			}
 		})
 	}
 }
 
 // end forgets the partner.
-func (o *replicaSender) end() {
+func (o *replicaSender) close() {
 	p := o.p
 	if o.sync != nil {
 		o.sync.scan.End()
 	}
-	o.sync, o.leaves, o.broken = nil, true, true
-	p.partners = slices.DeleteFunc(p.partners, func(other *replicaSender) bool { return other == o })
+	o.sync, o.removing, o.broken = nil, true, true
+	p.senders = slices.DeleteFunc(p.senders, func(other *replicaSender) bool { return other == o })
 	o.log.Close()
 	p.release()
 }

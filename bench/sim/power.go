@@ -21,10 +21,10 @@ const (
 )
 
 // marked is a process as its marks.Node knows it.
-type marked struct{ p *process }
+type recoveryDisk struct{ p *process }
 
 func (p *process) newRecoveryNode() *marks.Node {
-	return &marks.Node{Log: p.log, Disk: marked{p}, Boot: p.node.boot, After: func(d time.Duration, f func()) {
+	return &marks.Node{Log: p.log, Disk: recoveryDisk{p}, Boot: p.node.boot, After: func(d time.Duration, f func()) {
 		p.after(d.Milliseconds(), func() {
 			f()
 			p.release()
@@ -33,23 +33,23 @@ func (p *process) newRecoveryNode() *marks.Node {
 }
 
 // Marked implements marks.Disk.
-func (marked) RecoveryPointsEnabled() bool { return true }
+func (recoveryDisk) RecoveryPointsEnabled() bool { return true }
 
 // Ready implements marks.Disk.
-func (m marked) Ready(process directory.IncarnationID, layout uint64) bool {
+func (m recoveryDisk) Ready(process directory.IncarnationID, layout uint64) bool {
 	d := m.p.env.Topology.Load()
 	return m.p.joined() && d.LocalMember().IncarnationID == process && d.LayoutVersion() == layout
 }
 
 // Keep implements marks.Disk.
-func (m marked) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) {
+func (m recoveryDisk) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) {
 	m.p.log.Flush()
 	return false, m.p.store.Sync()
 }
 
 // marking is an attempt to make a mark.
-type marking struct {
-	c       *agreement
+type recoveryRound struct {
+	c       *realCatalog
 	by      *process
 	nodes   []directory.Member
 	request marks.Request
@@ -57,30 +57,30 @@ type marking struct {
 }
 
 // mark begins an attempt, if there is a leader.
-func (c *agreement) startRecoveryPoint() {
-	w, d := c.w, &c.w.arbiter.topo
-	m := &marking{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
+func (c *realCatalog) startRecoveryPoint() {
+	w, d := c.w, &c.w.control.topo
+	m := &recoveryRound{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
 	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.State == directory.Down })
 	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, LayoutVersion: d.LayoutVersion()}
 	if m.by.reachesQuorum() && len(m.nodes) > 1 {
-		m.ask(marks.StepProbe)
+		m.broadcast(marks.StepProbe)
 	}
 }
 
 // ask asks all nodes for a step. The attempt goes on if all answer, and none with an error.
-func (m *marking) ask(step int) {
+func (m *recoveryRound) broadcast(step int) {
 	w, positions, left := m.c.w, make([]catalog.LogPosition, len(m.nodes)), len(m.nodes)
 	for i, member := range m.nodes {
-		p, r := w.arbiter.run[member.IncarnationID], m.request
+		p, r := w.control.processes[member.IncarnationID], m.request
 		if r.Step, r.To = step, member.IncarnationID; p == nil {
 			return
 		}
-		remote(m.by, p, p.drive.job(func() {
+		runRemotely(m.by, p, p.driver.job(func() {
 			a, err := p.recoveryPoints.Handle(context.Background(), r)
 			if p.release(); err != nil {
 				return
 			}
-			remote(p, m.by, func() {
+			runRemotely(p, m.by, func() {
 				positions[i] = catalog.LogPosition{IncarnationID: member.IncarnationID, Position: a.Position, BootID: a.Boot}
 				if left--; left == 0 {
 					m.onResponses(step, positions)
@@ -91,22 +91,22 @@ func (m *marking) ask(step int) {
 }
 
 // remote runs f in another process, once or never.
-func remote(from, to *process, f func()) {
+func runRemotely(from, to *process, f func()) {
 	w := from.w
 	ms := w.rng.Int64N(recoveryPointHold.Milliseconds() / 2) // so that much happens between the steps of two nodes
 	if w.chance(w.o.Faults.Slow) {
-		ms = w.rng.Int64N(slowMost)
+		ms = w.rng.Int64N(maxSlowDelay)
 	}
-	w.after(ms, func() { w.net.once(from.number, to.number, func() { to.run(f) }) })
+	w.after(ms, func() { w.net.sendOnce(from.number, to.number, func() { to.run(f) }) })
 }
 
-func (m *marking) onResponses(step int, positions []catalog.LogPosition) {
+func (m *recoveryRound) onResponses(step int, positions []catalog.LogPosition) {
 	switch step {
 	case marks.StepProbe:
-		m.ask(marks.StepHold)
+		m.broadcast(marks.StepHold)
 	case marks.StepHold:
 		m.request.Mark.Positions = positions
-		m.ask(marks.StepSync)
+		m.broadcast(marks.StepSync)
 	default:
 		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{positions: m.request.Mark.Positions, began: m.began}
 		m.c.propose(m.by, catalog.NewRecoveryPoint(m.request.Mark), nil)
@@ -115,9 +115,9 @@ func (m *marking) onResponses(step int, positions []catalog.LogPosition) {
 
 // blackout takes the power of all machines, if there is a mark of all processes: else a transaction may be torn, as ARCHITECTURE.md says.
 func (w *World) blackout() {
-	c := w.arbiter.real
+	c := w.control.catalog
 	last := c.state.LastRecoveryPoint()
-	for _, m := range w.arbiter.topo.Members {
+	for _, m := range w.control.topo.Members {
 		if p := w.nodes[m.Number].p; last.PositionOf(m.IncarnationID).BootID != w.nodes[m.Number].boot || p != nil && p.incarnation != m.Incarnation {
 			return
 		}
@@ -125,11 +125,11 @@ func (w *World) blackout() {
 	w.trace("all nodes lose their power, after mark %+v", last)
 	w.Stats.Blackouts++
 	w.ledger.blackout(last)
-	c.era++
+	c.blackouts++
 	for _, n := range w.nodes[1:] {
 		left := n.disk.AfterPowerLoss(w.rng.Uint64())
-		n.crash(w.between(50, downMost))
-		n.disk, n.rewound = left, 0
+		n.crash(w.between(50, maxDowntime))
+		n.disk, n.truncatedAt = left, 0
 		n.boot++
 	}
 }
@@ -139,10 +139,10 @@ func (p *process) truncateLog(position uint64) {
 	n, end := p.node, p.last()
 	p.w.trace("node %d goes back from %d to %d", n.number, end, position)
 	n.crash(p.w.delay())
-	if n.rewound = position; end <= position {
+	if n.truncatedAt = position; end <= position {
 		return
 	}
-	n.truth.cut(position)
+	n.digests.truncate(position)
 	if err := persist.Truncate(n.disk, position, end); err != nil {
 		p.w.fail("node %d: %v", n.number, err)
 	}

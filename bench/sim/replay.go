@@ -21,13 +21,13 @@ import (
 
 // reference is a node of one shard that runs one call after the other.
 type reference struct {
-	w       *World
-	runner  *saga.Runner
-	handle  *shard.Handle
-	watches map[*op][]saga.Watch // as the reference numbers them
-	moved   map[int]bool         // shards that have forgotten watches
-	ended   map[string]*process  // who has seen last that a key had ended
-	lost    map[*moment][]stored // what shards had when they were emptied
+	w         *World
+	runner    *saga.Runner
+	handle    *shard.Handle
+	watches   map[*op][]saga.Watch         // as the reference numbers them
+	moved     map[int]bool                 // shards that have forgotten watches
+	expiredBy map[string]*process          // who has seen last that a key had ended
+	lost      map[*historyEntry][]savedKey // what shards had when they were emptied
 }
 
 // replay runs the history on a reference and compares.
@@ -35,24 +35,24 @@ func (w *World) replay() {
 	r, stop := newReference(w)
 	defer stop()
 	for _, m := range w.history {
-		w.trace("REPLAY %v %v %v", m.gone, m.op, m.sure)
-		forth := r.goBack(m)
+		w.trace("REPLAY %v %v %v", m.expiredKey, m.op, m.definite)
+		undo := r.restoreLostShards(m)
 		switch {
-		case m.gone != "":
+		case m.expiredKey != "":
 			r.expire(m)
 		case m.op == nil:
-			r.forget(m)
-			r.linger(m)
+			r.resetShard(m)
+			r.restoreOverdue(m)
 		case m.op.members != nil:
 			for _, o := range m.op.members {
-				if !o.apart {
+				if !o.excluded {
 					r.compare(o)
 				}
 			}
 		default:
 			r.compare(m.op)
 		}
-		forth()
+		undo()
 	}
 	var engines []*engine.Engine
 	for _, n := range w.nodes[1:] {
@@ -69,7 +69,7 @@ func (w *World) replay() {
 
 func newReference(w *World) (*reference, func()) {
 	s := w.o.Setup
-	e := engine.New(engine.Options{Slots: slot.Count, Seed: seedOfShards, Handlers: s.handlers, Effects: silent{}, Config: s.config})
+	e := engine.New(engine.Options{Slots: slot.Count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}, Config: s.config})
 	e.KS.Advance(startTime)
 	system := system.New(slog.New(slog.DiscardHandler))
 	h, err := shard.Spawn(system, 0, e)
@@ -81,8 +81,8 @@ func newReference(w *World) (*reference, func()) {
 	h.Mailbox.Unlock()
 	env := saga.NewEnv(s.table, directory.EvenSlots(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
-	r := &reference{w: w, runner: env.NewRunner(), handle: h, watches: map[*op][]saga.Watch{}, ended: map[string]*process{}, moved: map[int]bool{}}
-	r.lost = map[*moment][]stored{}
+	r := &reference{w: w, runner: env.NewRunner(), handle: h, watches: map[*op][]saga.Watch{}, expiredBy: map[string]*process{}, moved: map[int]bool{}}
+	r.lost = map[*historyEntry][]savedKey{}
 	return r, func() {
 		system.Shutdown()
 		e.KS.Close()
@@ -93,29 +93,29 @@ func newReference(w *World) (*reference, func()) {
 // has forgotten watches EXEC may fail, and nothing else: those who began to watch
 // before and those who began after that are not told apart.
 func (r *reference) compare(o *op) {
-	if o.unsure && o.replied && !saysUnknown(o.text) && !saysNothingDone(o.text) { // it was stale, and has changed nothing
+	if o.unknown && o.replied && !isUnknownReply(o.text) && !isNoEffectReply(o.text) { // it was stale, and has changed nothing
 		return
 	}
-	if o.watch != nil && (o.text == "*-1\r\n" || !o.replied) && slices.ContainsFunc(o.watch.args[1:], r.forgetful) {
-		if o.replied || !o.moment.wrote {
+	if o.watch != nil && (o.text == "*-1\r\n" || !o.replied) && slices.ContainsFunc(o.watch.args[1:], r.lostWatches) {
+		if o.replied || !o.point.wrote {
 			return
 		}
 		o.watch = nil // its participants have committed it, so it has not failed
 	}
 	got, blocked := r.run(o)
-	if o.replied && !o.unsure && !o.undone && (blocked != o.blocked || got != o.text) {
+	if o.replied && !o.unknown && !o.noEffect && (blocked != o.blocked || got != o.text) {
 		r.w.fail("%v\n answered %q, blocked %v;\none after the other it is %q, blocked %v", o, o.text, o.blocked, got, blocked)
 	}
 }
 
-func (r *reference) forgetful(key string) bool {
+func (r *reference) lostWatches(key string) bool {
 	return r.moved[r.w.o.Setup.slots.Shard(slot.Of([]byte(key)))]
 }
 
 // forget empties a shard, or only makes its watches void.
-func (r *reference) forget(m *moment) {
+func (r *reference) resetShard(m *historyEntry) {
 	if r.moved[m.shard] = true; m.emptied {
-		r.lost[m] = r.exchange(m.shard, nil)
+		r.lost[m] = r.swapShard(m.shard, nil)
 	}
 }
 

@@ -15,12 +15,12 @@ import (
 // gives. The one that takes is spared until its own partner has the shards, as one node fails at a time.
 
 // exchange is one of roles.
-type exchange struct {
-	from, to *process
-	epochs   []uint64 // by shard, 0: it stays
-	lent     bool
-	since    int64
-	decided  bool // the catalog has carried it out, or never will
+type simpleSwitchover struct {
+	from, to  *process
+	epochs    []uint64 // by shard, 0: it stays
+	temporary bool
+	since     int64
+	decided   bool // the catalog has carried it out, or never will
 }
 
 // exchangePatience is how long shards are sealed for an exchange that does not come about, and how long a node waits for its
@@ -29,36 +29,36 @@ const switchoverTimeout = 500
 
 // rest begins to give back what was lent, or else a planned stop.
 func (w *World) gracefulRestart() {
-	if w.o.Whole {
+	if w.o.RealCatalog {
 		w.beginGracefulRestart()
 		return
 	}
-	if w.arbiter.exchange != nil || !w.agreed() || w.net.severed() {
+	if w.control.switchover != nil || !w.converged() || w.net.anyCut() {
 		return
 	}
-	d := &w.arbiter.topo
-	x := &exchange{from: w.someNode().p, lent: true, since: w.now}
+	d := &w.control.topo
+	x := &simpleSwitchover{from: w.randomNode().p, temporary: true, since: w.now}
 	to := d.Member(x.from.number).InSync[0].Member
 	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.PreferredPrimary != 0 && a.PreferredPrimary != a.Primary }); i >= 0 {
-		x.from, to, x.lent = w.nodes[d.Assignments[i].Primary].p, d.Assignments[i].PreferredPrimary, false
+		x.from, to, x.temporary = w.nodes[d.Assignments[i].Primary].p, d.Assignments[i].PreferredPrimary, false
 	}
 	if to == 0 || !x.from.node.mayFail() {
 		return
 	}
 	x.to, x.epochs = w.nodes[to].p, make([]uint64, len(d.Assignments))
 	for i, a := range d.Assignments {
-		if a.Primary == x.from.number && (x.lent || a.PreferredPrimary == to) {
+		if a.Primary == x.from.number && (x.temporary || a.PreferredPrimary == to) {
 			x.epochs[i] = a.Epoch
 		}
 	}
 	w.trace("node %d is to give %v to node %d", x.from.number, x.epochs, to)
-	w.arbiter.exchange = x
-	x.each(func(s *shardNode) { s.take(s.engine.Seal) })
+	w.control.switchover = x
+	x.each(func(s *shardNode) { s.enqueue(s.engine.Seal) })
 	x.tick()
 }
 
 // each calls f with the shards at the node that gives.
-func (x *exchange) each(f func(*shardNode)) {
+func (x *simpleSwitchover) each(f func(*shardNode)) {
 	for i, epoch := range x.epochs {
 		if epoch != 0 {
 			f(x.from.shard(i))
@@ -67,85 +67,85 @@ func (x *exchange) each(f func(*shardNode)) {
 }
 
 // tick proposes the exchange once the shards are sealed and the log is safe, or gives it up.
-func (x *exchange) tick() {
+func (x *simpleSwitchover) tick() {
 	p, w := x.from, x.from.w
 	switch {
 	case x.decided:
 		return
 	case w.now-x.since > switchoverTimeout:
-		x.decided, w.arbiter.exchange = true, nil
-		p.run(func() { x.each(func(s *shardNode) { s.take(s.engine.Unseal) }) })
+		x.decided, w.control.switchover = true, nil
+		p.run(func() { x.each(func(s *shardNode) { s.enqueue(s.engine.Unseal) }) })
 		return
 	}
 	w.after(moveTick, x.tick)
 	p.run(func() {
 		sealed := true
 		if x.each(func(s *shardNode) { sealed = sealed && s.engine.Sealed() }); sealed {
-			p.settle()
+			p.scheduleWrite()
 			p.gate(p.last(), func() { w.net.send(p.number, 0, x.commit) })
 		}
 	})
 }
 
 // commit is the catalog's entry.
-func (x *exchange) commit() {
+func (x *simpleSwitchover) commit() {
 	p, w := x.from, x.from.w
-	m := w.arbiter.topo.Member(p.number)
+	m := w.control.topo.Member(p.number)
 	if x.decided || m.Incarnation != p.incarnation || m.State == directory.Down {
 		return
 	}
-	x.decided, w.arbiter.exchange = true, nil
-	p.node.illUntil = max(p.node.illUntil, w.now+convalescence)
+	x.decided, w.control.switchover = true, nil
+	p.node.unhealthyUntil = max(p.node.unhealthyUntil, w.now+recoveryTime)
 	image := cmp.Or(p.image, p.node.disk).AfterProcessExit()
-	if x.to.handed == nil {
-		x.to.handed = map[int]*disk.Memory{}
+	if x.to.switchoverImages == nil {
+		x.to.switchoverImages = map[int]*disk.Memory{}
 	}
 	for i, epoch := range x.epochs {
 		if epoch == 0 {
 			continue
 		}
 		a := directory.Assignment{Primary: x.to.number, Epoch: epoch + 1, SinceEpoch: epoch + 1, PromotedFrom: m.IncarnationID}
-		if x.lent {
+		if x.temporary {
 			a.PreferredPrimary = p.number
-			w.Stats.Lent++
+			w.Stats.SwitchedOver++
 		} else {
-			w.Stats.Returned++
+			w.Stats.SwitchedBack++
 		}
-		w.arbiter.topo.Assignments[i], x.to.handed[i] = a, image
+		w.control.topo.Assignments[i], x.to.switchoverImages[i] = a, image
 	}
-	if w.arbiter.changed(); x.lent {
+	if w.control.publish(); x.temporary {
 		x.since = w.now
 		x.end()
 	}
 }
 
 // end ends the process that has lent its shards.
-func (x *exchange) end() {
+func (x *simpleSwitchover) end() {
 	p, w := x.from, x.from.w
 	p.after(moveTick, func() {
-		switch busy := p.sagas.Live() > 0 || p.env.Topology.Load().Epoch < w.arbiter.topo.Epoch; {
+		switch busy := p.sagas.Live() > 0 || p.env.Topology.Load().Epoch < w.control.topo.Epoch; {
 		case busy && w.now-x.since < switchoverTimeout:
 			x.end()
-		case !w.calm && p.node.mayFail():
-			p.node.crash(w.between(50, downMost))
+		case !w.faultsStopped && p.node.mayFail():
+			p.node.crash(w.between(50, maxDowntime))
 		}
 	})
 }
 
 // takeHanded opens a shard with what the log of the process that has handed it over had at that moment.
-func (s *shardNode) takeHanded(assigned *directory.Assignment) bool {
+func (s *shardNode) openFromImage(assigned *directory.Assignment) bool {
 	p := s.p
-	found := p.readLog(p.handed[s.index])
+	found := p.readLog(p.switchoverImages[s.index])
 	defer found.Close()
-	kept := found.Shards[s.index]
+	retained := found.Shards[s.index]
 	promised := slices.ContainsFunc(found.Prepared, func(saga replay.Prepared) bool {
 		return slices.ContainsFunc(saga.Parts, func(part changelog.Part) bool { return part.Shard == s.index })
 	})
-	if kept.Epoch != assigned.Epoch-1 || promised {
-		p.w.fail("shard %d is handed over with epoch %d for %d; with a prepared saga: %v", s.index, kept.Epoch, assigned.Epoch, promised)
+	if retained.Epoch != assigned.Epoch-1 || promised {
+		p.w.fail("shard %d is handed over with epoch %d for %d; with a prepared saga: %v", s.index, retained.Epoch, assigned.Epoch, promised)
 		return false
 	}
 	delete(found.Shards, s.index)
-	s.adopt(assigned, kept.KS)
+	s.adopt(assigned, retained.KS)
 	return true
 }

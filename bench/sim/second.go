@@ -11,9 +11,9 @@ import (
 // may be lost then. A link that breaks meanwhile is a third failure, which may cost a copy, and so is a partner that is dropped as it is too far behind. After that the second node only stands still.
 
 const (
-	secondMost = 5000 // between the two failures
+	maxSecondFailureDelay = 5000 // between the two failures
 	// soonMost is how long after a takeover an heir fails that is to fail soon. That is before or after it has heard of it.
-	soonMost = 150
+	maxPromotedFailureDelay = 150
 )
 
 // How the second node is chosen, and when it fails.
@@ -23,71 +23,71 @@ const (
 	promotedLater
 	promotedSoon    // after the catalog has made it that
 	promotedSharing // while it asks a holder
-	targets
+	numTargets
 )
 
 // double is a failure that another one is to follow.
-type double struct {
-	first    *process
-	promoted *process // nil: there is none yet
-	target   int
-	harm     int // what harmed returned at the first failure
+type doubleFailure struct {
+	first      *process
+	promoted   *process // nil: there is none yet
+	target     int
+	linkFaults int // what harmed returned at the first failure
 }
 
 // harmed counts the faults of links.
-func (w *World) linkFaults() int { return w.Stats.Cuts + w.Stats.Broken + w.Stats.Outrun }
+func (w *World) linkFaults() int { return w.Stats.Cuts + w.Stats.BrokenLinks + w.Stats.TooSlow }
 
 // strikeTwice lets a node fail, and another one after it.
 func (w *World) startDoubleFailure() {
-	c, n := w.arbiter.real, w.someNode()
-	if c.double != nil || w.net.severed() || !n.mayFail() {
+	c, n := w.control.catalog, w.randomNode()
+	if c.doubleFailure != nil || w.net.anyCut() || !n.mayFail() {
 		return
 	}
-	d := &double{first: n.p, target: w.rng.IntN(targets), harm: w.linkFaults()}
-	c.double = d
+	d := &doubleFailure{first: n.p, target: w.rng.IntN(numTargets), linkFaults: w.linkFaults()}
+	c.doubleFailure = d
 	n.crashOrPause(true)
-	ms := int64(secondMost)
+	ms := int64(maxSecondFailureDelay)
 	if d.target <= promotedLater {
-		ms = w.rng.Int64N(secondMost)
+		ms = w.rng.Int64N(maxSecondFailureDelay)
 	}
-	w.after(ms, d.strike)
+	w.after(ms, d.failSecond)
 }
 
 // knock makes a node crash, if it may, or stand still.
 func (n *node) crashOrPause(mayCrash bool) {
 	if w := n.w; mayCrash && w.rng.IntN(4) > 0 {
-		n.crash(w.between(50, downMost))
+		n.crash(w.between(50, maxDowntime))
 	} else {
 		w.Stats.Pauses++
-		n.pause(w.between(50, pauseMost))
+		n.pause(w.between(50, maxPause))
 	}
 }
 
 // named tells that the catalog has made a process the heir of another one.
-func (w *World) onPromotion(was, heir *process) {
-	if d := w.arbiter.real.double; d != nil && d.first == was {
-		if d.promoted = heir; d.target == promotedSoon {
-			w.after(w.rng.Int64N(soonMost), d.strike)
+func (w *World) onPromotion(was, successor *process) {
+	if d := w.control.catalog.doubleFailure; d != nil && d.first == was {
+		if d.promoted = successor; d.target == promotedSoon {
+			w.after(w.rng.Int64N(maxPromotedFailureDelay), d.failSecond)
 		}
 	}
 }
 
 // sharing tells that an heir asks a holder.
-func (w *World) onShareRequest(heir *process) {
-	if d := w.arbiter.real.double; d != nil && d.promoted == heir && d.target == promotedSharing {
-		w.after(w.rng.Int64N(4*fastMost), d.strike)
+func (w *World) onShareRequest(successor *process) {
+	if d := w.control.catalog.doubleFailure; d != nil && d.promoted == successor && d.target == promotedSharing {
+		w.after(w.rng.Int64N(4*maxFastDelay), d.failSecond)
 	}
 }
 
 // strike is the second failure.
-func (d *double) strike() {
+func (d *doubleFailure) failSecond() {
 	w := d.first.w
-	c := w.arbiter.real
-	if c.double != d {
+	c := w.control.catalog
+	if c.doubleFailure != d {
 		return
 	}
-	c.double = nil
-	p := w.someNode().p
+	c.doubleFailure = nil
+	p := w.randomNode().p
 	switch {
 	case d.target == leaderLater:
 		p = c.leader.p
@@ -97,23 +97,23 @@ func (d *double) strike() {
 	default: // the one that most likely will be
 		p = w.nodes[int(d.first.number)%w.o.Nodes+1].p
 	}
-	if w.calm || p == nil || p.dead || p == d.first {
+	if w.faultsStopped || p == nil || p.dead || p == d.first {
 		return
 	}
-	if w.Stats.Seconds++; p == d.promoted {
+	if w.Stats.SecondFailures++; p == d.promoted {
 		w.Stats.PromotedFailures++
 	}
 	if p == c.leader.p {
-		w.Stats.Leaders++
+		w.Stats.LeaderFailures++
 	}
 	w.trace("node %d is the second to fail", p.number)
-	p.node.crashOrPause(w.linkFaults() == d.harm)
+	p.node.crashOrPause(w.linkFaults() == d.linkFaults)
 }
 
 // copiesWanted is how many processes are to have each shard's data.
 func (o *Options) replicationFactor() int {
 	switch {
-	case o.Faults.Second > 0:
+	case o.Faults.DoubleFailure > 0:
 		return 3
 	case o.Replicated:
 		return 2
@@ -123,7 +123,7 @@ func (o *Options) replicationFactor() int {
 
 // inRing tells whether a member has its copies. Three of them must be where placement wants them, and nowhere else. Until all members have that again
 // after a failure, an heir may have no holder: see ARCHITECTURE.md.
-func inRing(d *directory.Topology, m *directory.Member) bool {
+func hasPlacedReplicas(d *directory.Topology, m *directory.Member) bool {
 	if d.ReplicationFactor < 3 {
 		return m.InSync[0].Member != 0
 	}
@@ -133,6 +133,6 @@ func inRing(d *directory.Topology, m *directory.Member) bool {
 }
 
 // lacking tells whether a partner is not known to have a shard that its owner has taken over.
-func lacking(d *directory.Topology, at directory.Replica) bool {
+func lacksPromotedShard(d *directory.Topology, at directory.Replica) bool {
 	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self && !a.ReplicatedOn(at.IncarnationID) })
 }

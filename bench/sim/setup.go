@@ -49,7 +49,7 @@ func (s *Setup) newEnv(number directory.MemberNumber) *saga.Env {
 	env.Scripts = s.scripts
 	env.Config.Store(s.config)
 	env.NewWorkspace = func() *engine.Engine {
-		return engine.New(engine.Options{Slots: slot.Count, Seed: seedOfShards, Handlers: s.handlers, Effects: silent{}})
+		return engine.New(engine.Options{Slots: slot.Count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}})
 	}
 	env.Topology = directory.NewStore(&directory.Topology{
 		Slots: s.slots, Self: number, Assignments: make([]directory.Assignment, s.shards),
@@ -107,17 +107,17 @@ func (s *Setup) has(name string) bool { return s.table.Lookup([]byte(name)) != n
 
 // seedOfShards is the seed of the shards' hash functions, which no check
 // depends on.
-const seedOfShards = 1
+const shardSeed = 1
 
 // engine returns a shard that is elsewhere.
 func (s *Setup) engine(i int, changes *changelog.Shard) *engine.Engine {
 	first, count := directory.SlotRange(i, s.shards)
 	return engine.New(engine.Options{
-		FirstSlot: first, Slots: count, Seed: seedOfShards, Handlers: s.handlers, Effects: silent{}, Config: s.config,
+		FirstSlot: first, Slots: count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}, Config: s.config,
 		Recorder: shadow.New(shard.Makers(), func(how string) { panic(how) }), Changes: changes, Closed: true,
 	})
 }
 
-type silent struct{}
+type noopEffects struct{}
 
-func (silent) Notify(int, engine.Class, string, []byte) {}
+func (noopEffects) Notify(int, engine.Class, string, []byte) {}

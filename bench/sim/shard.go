@@ -7,61 +7,61 @@ import (
 
 // shardNode is a shard's actor at one process.
 type shardNode struct {
-	p            *process
-	index        int
-	engine       *engine.Engine
-	brought      uint64   // the move that has brought its data, 0: none
-	revived      []string // keys that had ended, and whose end is undone just now
-	lingering    []string // keys whose time had come in the data that it opens with
-	doomed       []string // as lingering, but a prepared saga has removed them
-	early        []earlyEnd
-	stalledUntil int64
-	backlog      []func() // what has come meanwhile
+	p              *process
+	index          int
+	engine         *engine.Engine
+	importedMove   uint64   // the move that has brought its data, 0: none
+	undoneExpiries []string // keys that had ended, and whose end is undone just now
+	overdueAtOpen  []string // keys whose time had come in the data that it opens with
+	overdueDeleted []string // as lingering, but a prepared saga has removed them
+	early          []earlyExpiry
+	stalledUntil   int64
+	backlog        []func() // what has come meanwhile
 }
 
 func newShardNode(p *process, i int) *shardNode {
 	s := &shardNode{p: p, index: i, engine: p.w.o.Setup.engine(i, p.log.Shard(i))}
-	s.engine.SetCoordinators(i, heard{p})
-	s.heed()
+	s.engine.SetCoordinators(i, responseCounter{p})
+	s.observeExpiry()
 	return s
 }
 
 // enter opens a shard that this node has from now on.
-func (s *shardNode) enter(assigned *directory.Assignment) {
+func (s *shardNode) open(assigned *directory.Assignment) {
 	e, w := s.engine, s.p.w
 	if !e.Closed() && e.Epoch() == assigned.Epoch {
 		return
 	}
 	if assigned.PromotedFrom != 0 {
-		s.leave() // it may have been here before, and have missed the directories since
+		s.close() // it may have been here before, and have missed the directories since
 	}
-	if s.revive(assigned) {
-		if w.o.Whole {
+	if s.openRecovered(assigned) {
+		if w.o.RealCatalog {
 			e.AbortImport() // of a move that has ended with its source
 		}
-		w.times[s.index] = timing{}
-		s.heed()
-		w.spoiled(s, assigned.Epoch)
-	} else if s.brought != 0 {
+		w.clockBounds[s.index] = clockBound{}
+		s.observeExpiry()
+		w.recordShardOpen(s, assigned.Epoch)
+	} else if s.importedMove != 0 {
 		if err := e.EndImport(s.p.clock()); err != nil {
 			w.fail("shard %d: %v", s.index, err)
 		}
-		s.heed()
-		w.spoiled(s, assigned.Epoch)
+		s.observeExpiry()
+		w.recordShardOpen(s, assigned.Epoch)
 	} else if assigned.Epoch > 1 && w.now > startTime {
 		if w.o.Replicated {
 			w.fail("shard %d is lost", s.index)
 		}
-		w.lost(s.index)
+		w.recordShardLoss(s.index)
 	}
-	s.brought = 0
+	s.importedMove = 0
 	w.trace("node %d opens shard %d under %d", s.p.number, s.index, assigned.Epoch)
 	e.Open(assigned.Epoch)
-	w.opened(s)
+	w.checkOpen(s)
 }
 
 // leave closes a shard that another node has.
-func (s *shardNode) leave() {
+func (s *shardNode) close() {
 	if s.engine.Closed() {
 		return
 	}
@@ -71,16 +71,16 @@ func (s *shardNode) leave() {
 }
 
 // opened checks that a shard is open once, and never under an older epoch again.
-func (w *World) opened(s *shardNode) {
-	if s.p.deposed {
+func (w *World) checkOpen(s *shardNode) {
+	if s.p.superseded {
 		return // it does not know yet, and serves nobody
 	}
-	if s.engine.Epoch() <= w.newest[s.index] {
-		w.fail("shard %d is opened under the epoch %d after %d", s.index, s.engine.Epoch(), w.newest[s.index])
+	if s.engine.Epoch() <= w.lastEpoch[s.index] {
+		w.fail("shard %d is opened under the epoch %d after %d", s.index, s.engine.Epoch(), w.lastEpoch[s.index])
 	}
-	w.newest[s.index] = s.engine.Epoch()
+	w.lastEpoch[s.index] = s.engine.Epoch()
 	for _, n := range w.nodes[1:] {
-		if n.p == nil || n.p == s.p || n.p.shards[s.index] == nil || n.p.deposed {
+		if n.p == nil || n.p == s.p || n.p.shards[s.index] == nil || n.p.superseded {
 			continue
 		}
 		if o := n.p.shards[s.index].engine; !o.Closed() && !o.Sealed() {
@@ -93,13 +93,13 @@ func (w *World) opened(s *shardNode) {
 func (s *shardNode) tick() {
 	if s.p.w.chance(s.p.w.o.Faults.Stall) {
 		s.p.w.Stats.Stalls++
-		s.stalledUntil = s.p.w.now + s.p.w.rng.Int64N(stallMost)
+		s.stalledUntil = s.p.w.now + s.p.w.rng.Int64N(maxStall)
 	}
 	if s.p.w.now >= s.stalledUntil {
 		s.engine.Tick(s.p.clock())
 		s.settle()
-		if !s.engine.Closed() && !s.engine.Sealed() && s.engine.Epoch() == s.p.w.newest[s.index] {
-			s.p.w.times[s.index].check(s)
+		if !s.engine.Closed() && !s.engine.Sealed() && s.engine.Epoch() == s.p.w.lastEpoch[s.index] {
+			s.p.w.clockBounds[s.index].check(s)
 		}
 	}
 }
@@ -107,20 +107,20 @@ func (s *shardNode) tick() {
 // timing is how far a shard's time may be ahead of real time. It advances as that does,
 // whoever has the shard and whatever the clocks of other nodes say, but for the hundredth
 // by which it approaches its owner's clock. Once a clock has jumped that is not checked any more.
-type timing struct {
-	known bool
-	most  int64 // at the time of at
-	at    int64
+type clockBound struct {
+	known    bool
+	maxAhead int64 // at the time of at
+	at       int64
 }
 
-func (t *timing) check(s *shardNode) {
+func (t *clockBound) check(s *shardNode) {
 	w, ahead := s.p.w, s.engine.KS.Now()-s.p.w.now
 	if !t.known {
-		*t = timing{true, ahead, w.now}
+		*t = clockBound{true, ahead, w.now}
 	}
-	const slack = 2 * fastMost // of a message that was under way with the time
-	if most := t.most + (w.now-t.at)/100 + slack; ahead > most && w.Stats.Jumps == 0 {
-		w.fail("the time of shard %d is %d ms ahead, and should be %d at most", s.index, ahead, most)
+	const slack = 2 * maxFastDelay // of a message that was under way with the time
+	if limit := t.maxAhead + (w.now-t.at)/100 + slack; ahead > limit && w.Stats.Jumps == 0 {
+		w.fail("the time of shard %d is %d ms ahead, and should be %d at most", s.index, ahead, limit)
 	}
 }
 
@@ -128,7 +128,7 @@ func (t *timing) check(s *shardNode) {
 func (s *shardNode) idle() bool { return s.p.w.now >= s.stalledUntil && len(s.backlog) == 0 }
 
 // take runs f on the shard, after its pause, and after what has come before.
-func (s *shardNode) take(f func()) {
+func (s *shardNode) enqueue(f func()) {
 	if s.idle() {
 		s.do(f)
 		return
@@ -155,8 +155,8 @@ func (s *shardNode) do(f func()) {
 	if s.p.dead {
 		return
 	}
-	if e := s.engine; !e.Closed() && e.Epoch() < w.newest[s.index] && !e.Sealed() && !s.p.deposed {
-		w.fail("shard %d runs at node %d under %d after %d", s.index, s.p.number, e.Epoch(), w.newest[s.index])
+	if e := s.engine; !e.Closed() && e.Epoch() < w.lastEpoch[s.index] && !e.Sealed() && !s.p.superseded {
+		w.fail("shard %d runs at node %d under %d after %d", s.index, s.p.number, e.Epoch(), w.lastEpoch[s.index])
 	}
 	f()
 	s.settle()
@@ -165,11 +165,11 @@ func (s *shardNode) do(f func()) {
 // settle is called after whatever the shard has done.
 func (s *shardNode) settle() {
 	s.engine.Flush()
-	s.p.settle()
+	s.p.scheduleWrite()
 }
 
 // carryOut has the shard carry out a task, and notes what the call's moment is.
-func (s *shardNode) carryOut(t *engine.Task) {
+func (s *shardNode) runTask(t *engine.Task) {
 	e, w := s.engine, s.p.w
 	crowded, alone := e.HasSharedKeys(), e.LockUpgradeWaits
 	if t.Kind != engine.TaskRun {
@@ -177,23 +177,23 @@ func (s *shardNode) carryOut(t *engine.Task) {
 	}
 	switch o := w.calls[t.Saga]; {
 	case t.Kind == engine.TaskAbort || t.Kind == engine.TaskRetry:
-		if o != nil && o.attempt == t.Attempt && o.moment != nil {
-			o.moment.freed = s.p
+		if o != nil && o.attempt == t.Attempt && o.point != nil {
+			o.point.abortedBy = s.p
 		}
 	case t.Kind != engine.TaskCommit:
-	case !s.p.deposed || o == nil || o.at == s.p:
-		w.committed(t.Saga, t.Attempt)
-		s.p.commits(t)
+	case !s.p.superseded || o == nil || o.at == s.p:
+		w.noteCommit(t.Saga, t.Attempt)
+		s.p.noteCommit(t)
 	default: // its heir's word counts, unless that gets this record
 		defer func(c lateCommit) {
 			c.position = s.p.last()
-			s.p.late = append(s.p.late, c)
+			s.p.lateCommits = append(s.p.lateCommits, c)
 		}(lateCommit{saga: t.Saga, attempt: t.Attempt})
 	}
 	if done := t.Done; done != nil {
 		t.Done = func(t *engine.Task) {
 			if t.Result == engine.Ran {
-				s.ran(t)
+				s.noteTask(t)
 			}
 			done(t)
 		}
@@ -201,30 +201,30 @@ func (s *shardNode) carryOut(t *engine.Task) {
 	if e.HandleTask(t); t.Kind != engine.TaskRun {
 		s.restoreAbortedDeletes()
 	} else if t.Result == engine.Ran {
-		s.ran(t)
+		s.noteTask(t)
 	}
 	s.settle()
 	if !crowded && e.HasSharedKeys() {
-		w.Stats.Crowds++
+		w.Stats.SharedLocks++
 	}
-	w.Stats.Alone += int(e.LockUpgradeWaits - alone)
+	w.Stats.ExpiryUpgrades += int(e.LockUpgradeWaits - alone)
 }
 
 // ran notes that a task has run.
-func (s *shardNode) ran(t *engine.Task) {
+func (s *shardNode) noteTask(t *engine.Task) {
 	w := s.p.w
-	s.p.ran(t)
-	w.ran(s.p, t)
-	if o := w.calls[t.Saga]; o != nil && o.attempt == t.Attempt && o.moment != nil && !o.moment.sure {
+	s.p.noteTask(t)
+	w.noteTask(s.p, t)
+	if o := w.calls[t.Saga]; o != nil && o.attempt == t.Attempt && o.point != nil && !o.point.definite {
 		s.backdate(o)
 	}
 }
 
 // heard counts what shards tell coordinators.
-type heard struct{ p *process }
+type responseCounter struct{ p *process }
 
 // Answer implements engine.Coordinators.
-func (h heard) Respond(a *engine.SagaResponse) {
+func (h responseCounter) Respond(a *engine.SagaResponse) {
 	if a.Kind == engine.ResponseWound {
 		h.p.w.Stats.Wounds++
 	}

@@ -23,7 +23,7 @@ var (
 
 // anything goes wrong, also at several nodes if they keep their data.
 var anything = Faults{
-	Drop: 0.02, Double: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.02, Crash: 0.03, Move: 0.05, Skew: 2000,
+	Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.02, Crash: 0.03, Move: 0.05, Skew: 2000,
 }
 
 // worldKind is a kind of world; each seed makes another one of it.
@@ -45,8 +45,8 @@ var worldKinds = slices.Concat([]worldKind{
 	}},
 	{"calm", 6, "Commits Blocked Handed Wounds Groups Expired Crowds Workspaces", cluster(Faults{})},
 	{"lossy", 6, "Dropped Doubled Slowed Panics Skewed Confirms Groups Expired Crowds Workspaces",
-		cluster(Faults{Drop: 0.02, Double: 0.05, Slow: 0.05, Panic: 0.002, Skew: 60_000})},
-	{"moves", 6, "Moves Moved Late Refused Groups Expired Crowds Workspaces", cluster(Faults{Move: 0.2, Lag: 0.2, Double: 0.02, Slow: 0.02})},
+		cluster(Faults{Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Skew: 60_000})},
+	{"moves", 6, "Moves Moved Late Refused Groups Expired Crowds Workspaces", cluster(Faults{Move: 0.2, Lag: 0.2, Duplicate: 0.02, Slow: 0.02})},
 	{"pauses", 6, "Pauses Downs Ups Fenced Late Stalls Skewed Confirms Unknown Failed Groups Expired Crowds Workspaces",
 		cluster(Faults{Pause: 0.1, Lag: 0.2, Stall: 0.01, Skew: 5000})},
 	{"cuts", 6, "Cuts OneWay Downs Ups Fenced Late Dropped Skewed Confirms Asks Unknown Failed Groups Expired Crowds Workspaces",
@@ -69,26 +69,26 @@ var worldKinds = slices.Concat([]worldKind{
 		with(cluster(anything), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
 	{"brief", 6, "Slowed Panics Groups Expired Crowds Workspaces Alone", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
-		o.Brief, o.Think = true, 20
+		o.ExpiringKeys, o.Think = true, 20
 		return o
 	}},
 	{"slices", 6, "Crashes Restarts Moves Moved Doubled Slowed Groups", with(cluster(
-		Faults{Double: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) { o.Slices = true })},
+		Faults{Duplicate: 0.02, Slow: 0.02, Panic: 0.002, Crash: 0.02, Move: 0.1, Lag: 0.2}), func(o *Options) { o.Slices = true })},
 	{"sliced copies", 6, "Crashes Restarts Takeovers Moved Groups",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Slices = true, true })},
 	{"whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Revived Forgotten Moved Groups",
-		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Whole, o.Replicated, o.Think = true, true, 600 })},
+		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
 	{"all whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Moved Groups Pauses Cuts Panics Downs Ups",
-		with(cluster(anything), func(o *Options) { o.Whole, o.Replicated, o.Think = true, true, 600 })},
+		with(cluster(anything), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
 	{"whole disks", 6, "Crashes Restarts Elections Revived Forgotten Moved Groups Pauses Cuts Panics Downs Ups",
-		with(cluster(anything), func(o *Options) { o.Whole, o.Disks = true, true })},
+		with(cluster(anything), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
 	{"blackouts", 6, "Blackouts Rewinds Forgotten Revived Crashes Moved Groups Cuts", with(cluster(
-		Faults{Machines: Machines{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Double: 0.02, Skew: 2000},
-	), func(o *Options) { o.Whole, o.Disks, o.Think, o.Calls = true, true, 40, 60 })},
+		Faults{MachineFaults: MachineFaults{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Duplicate: 0.02, Skew: 2000},
+	), func(o *Options) { o.RealCatalog, o.Disks, o.Think, o.Calls = true, true, 40, 60 })},
 	{"all", 6, "Dropped Doubled Slowed Panics Stalls Late Cuts OneWay Pauses Crashes Restarts Moves Moved Skewed " +
 		"Downs Ups Fenced Confirms Asks Refused Unknown Failed Groups Expired Crowds Workspaces",
 		cluster(Faults{
-			Drop: 0.02, Double: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01, Crash: 0.01, Move: 0.05, Skew: 2000,
+			Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01, Crash: 0.01, Move: 0.05, Skew: 2000,
 		})},
 }, driveKinds, memberKinds, pairKinds)
 

@@ -23,9 +23,9 @@ func (p *process) submit(o *op, call *saga.Call) {
 	p.lastTicket++
 	ticket := p.lastTicket
 	p.tickets[ticket] = o
-	p.turn(func() {
-		if p.w.rng.IntN(4) == 0 || !p.batcher.Add(links{p}, ticket, call) {
-			p.sagas.Drive(links{p}, ticket, call, call.Post)
+	p.runCoordinator(func() {
+		if p.w.rng.IntN(4) == 0 || !p.batcher.Add(peerLinks{p}, ticket, call) {
+			p.sagas.Drive(peerLinks{p}, ticket, call, call.Post)
 		}
 	})
 	if p.batcher.Pending() {
@@ -39,7 +39,7 @@ func (p *process) flushBatches() {
 		p.batcher.Reject(errFenced)
 		return
 	}
-	if p.turn(func() { p.batcher.StartReady(p.clock()) }); p.batcher.Pending() {
+	if p.runCoordinator(func() { p.batcher.StartReady(p.clock()) }); p.batcher.Pending() {
 		p.after(p.w.rng.Int64N(maxBatchDelay), p.flushBatches)
 	}
 }
@@ -49,64 +49,64 @@ func (p *process) replied(o *op, text string) {
 	if p.dead {
 		return
 	}
-	o.client.connTo(p).send(p, len(text), written{}, output{p.last(), func() {
+	o.client.connTo(p).send(p, len(text), logRange{}, output{p.last(), func() {
 		switch {
-		case saysNothingDone(text):
-			o.undone = true
-		case saysUnknown(text), o.mayBeStale():
-			o.unsure = true
+		case isNoEffectReply(text):
+			o.noEffect = true
+		case isUnknownReply(text), o.mayBeStale():
+			o.unknown = true
 		case o.batch != nil:
 			o.batch.replied = true
-		case o.moment == nil && !o.waits:
-			p.w.happened(o).sure = true // it needed no shard
+		case o.point == nil && !o.waits:
+			p.w.recordEffect(o).definite = true // it needed no shard
 		}
-		if o.unsure && o.batch != nil {
-			o.batch.unsure = true
-			p.w.Stats.Told++
+		if o.unknown && o.batch != nil {
+			o.batch.unknown = true
+			p.w.Stats.UnknownBatched++
 		}
-		o.answer(text, o.waits)
+		o.reply(text, o.waits)
 	}})
 }
 
 // ran notes that a saga has run a task. Once the last one has run, all its locks are there
 // together: this is the moment of the call, if it takes effect.
-func (w *World) ran(p *process, t *engine.Task) {
+func (w *World) noteTask(p *process, t *engine.Task) {
 	o, attempt := w.calls[t.Saga], t.Attempt
-	if o == nil || attempt < o.attempt || o.moment != nil && o.moment.sure {
+	if o == nil || attempt < o.attempt || o.point != nil && o.point.definite {
 		return
 	}
-	wrote, own, ran := t.Wrote, halves{}, []int{t.Shard}
-	if attempt == o.attempt && o.moment != nil {
-		wrote = wrote || o.moment.wrote
-		maps.Copy(own, o.moment.own)
-		ran = append(ran, o.moment.ran...)
+	wrote, own, ran := t.Wrote, localShardLosses{}, []int{t.Shard}
+	if attempt == o.attempt && o.point != nil {
+		wrote = wrote || o.point.wrote
+		maps.Copy(own, o.point.localShards)
+		ran = append(ran, o.point.shards...)
 	}
 	if p == o.at {
 		own[t.Shard] = nil
 	}
-	if o.attempt = attempt; o.moment != nil {
-		w.unhappened(o)
+	if o.attempt = attempt; o.point != nil {
+		w.retractEffect(o)
 	}
-	m := w.happened(o)
-	m.wrote, m.own, m.ran = wrote, own, ran
+	m := w.recordEffect(o)
+	m.wrote, m.localShards, m.shards = wrote, own, ran
 }
 
 // committed notes that a saga commits at a shard.
-func (w *World) committed(id engine.SagaID, attempt uint64) {
-	if o := w.calls[id]; o != nil && o.attempt == attempt && o.moment != nil && !o.moment.sure {
-		o.moment.sure = true
+func (w *World) noteCommit(id engine.SagaID, attempt uint64) {
+	if o := w.calls[id]; o != nil && o.attempt == attempt && o.point != nil && !o.point.definite {
+		o.point.definite = true
 		w.Stats.Commits++
 		w.postponeUntilLoss(o)
 		// A process has aborted it, and was lost before its log said so. Reads there may have come first.
-		if m := o.moment; m.wrote && m.freed != nil && (m.freed.dead || m.freed.deposed) {
-			w.unhappened(o)
-			o.moment, w.history = m, append(w.history, m)
+		if m := o.point; m.wrote && m.abortedBy != nil && (m.abortedBy.dead || m.abortedBy.superseded) {
+			w.retractEffect(o)
+			o.point, w.history = m, append(w.history, m)
 		}
 	}
 }
 
 // sent counts orders that cross the network.
-func (w *World) sent(o *engine.SagaRequest) {
+func (w *World) countRequest(o *engine.SagaRequest) {
 	switch s := &w.Stats; o.Kind {
 	case engine.RequestRun:
 		if len(o.Work) == 0 && len(o.Participants) == 0 {
@@ -117,7 +117,7 @@ func (w *World) sent(o *engine.SagaRequest) {
 		}
 	case engine.RequestAbort:
 		if o.WillRetry {
-			s.Again++
+			s.Retries++
 		}
 	case engine.RequestQueryVote:
 		s.VoteRequests++

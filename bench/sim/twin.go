@@ -12,23 +12,23 @@ import (
 // any more. The new one asks to join all the while, also where the product would first ask the old one whether it runs.
 
 // twinMost is how long an old process lives on at most.
-const twinMost = 10000
+const maxOldProcessLife = 10000
 
 // twin is what a node has to do with two processes of one member.
-type twin struct {
-	replaced   bool   // its member is on another machine now
-	apartUntil int64  // so long it has no connection to the catalog
-	beside     uint64 // the incarnation that was started while the one before lived
-	reign      catalog.LeaderTenure
+type duplicateState struct {
+	replaced      bool   // its member is on another machine now
+	isolatedUntil int64  // so long it has no connection to the catalog
+	overlapping   uint64 // the incarnation that was started while the one before lived
+	tenure        catalog.LeaderTenure
 }
 
 // replace starts a member anew, and lets its old process live.
 func (w *World) startDuplicate() {
-	n, c := w.someNode(), w.arbiter.real
+	n, c := w.randomNode(), w.control.catalog
 	if n.p == nil || !n.p.serving() || !n.mayFail() {
 		return
 	}
-	w.Stats.Twins++
+	w.Stats.DuplicateProcesses++
 	w.trace("node %d starts on another machine", n.number)
 	old := new(*n)
 	old.p.node, old.replaced, old.sagas = old, true, nil
@@ -36,18 +36,18 @@ func (w *World) startDuplicate() {
 	switch w.rng.IntN(4) {
 	case 0:
 	case 1:
-		old.pause(w.between(50, pauseMost))
+		old.pause(w.between(50, maxPause))
 	default:
-		old.apartUntil = w.now + w.between(50, cutMost)
+		old.isolatedUntil = w.now + w.between(50, maxCut)
 	}
-	w.after(w.rng.Int64N(twinMost), func() { old.retire() })
-	n.disk, n.twin = n.disk.AfterProcessExit(), twin{beside: n.incarnations + 1}
+	w.after(w.rng.Int64N(maxOldProcessLife), func() { old.retire() })
+	n.disk, n.duplicateState = n.disk.AfterProcessExit(), duplicateState{overlapping: n.incarnations + 1}
 	n.start()
 }
 
 // retire ends an old process, once that loses nothing.
 func (n *node) retire() {
-	if p := n.p; p != nil && n.w.o.Replicated && !p.deposed && !p.mayStop() {
+	if p := n.p; p != nil && n.w.o.Replicated && !p.superseded && !p.mayStop() {
 		n.w.after(faultTick, func() { n.retire() })
 		return
 	}
@@ -56,7 +56,7 @@ func (n *node) retire() {
 
 // machines returns all nodes, and those whose members are elsewhere now while their old processes live.
 func (w *World) machines() []*node {
-	c := w.arbiter.real
+	c := w.control.catalog
 	if c == nil || len(c.replaced) == 0 {
 		return w.nodes[1:]
 	}
@@ -65,18 +65,18 @@ func (w *World) machines() []*node {
 }
 
 // apart tells whether a process has no connection to the catalog, though the other one of its member may have.
-func (p *process) isolated() bool { return p.w.now < p.node.apartUntil }
+func (p *process) isolated() bool { return p.w.now < p.node.isolatedUntil }
 
 // lastEnded returns the incarnation of which a process that wants to join says that it has ended, as cluster.lastEnded does; 0: none.
 func (p *process) lastEnded() uint64 {
-	n, c := p.node, p.w.arbiter.real
+	n, c := p.node, p.w.control.catalog
 	switch {
 	case p.w.now-n.started < catalog.MinRestartTime:
-	case p.incarnation != n.beside:
+	case p.incarnation != n.overlapping:
 		if p.incarnation%2 == 0 { // others do not know that the last process has ended
 			return p.incarnation - 1
 		}
-	case c.leader.p == p && n.reign.OutlastsLeases(c.term, n.monotonic()):
+	case c.leader.p == p && n.tenure.OutlastsLeases(c.term, n.monotonic()):
 		p.w.Stats.Outlasted++
 		return c.state.ByNumber(p.number).Incarnation
 	}
@@ -86,13 +86,13 @@ func (p *process) lastEnded() uint64 {
 // succeeded checks a join that the catalog has just carried out: the member's process before it, if that lives, has no lease.
 func (w *World) checkSuccession(before *directory.Topology, n directory.MemberNumber) {
 	last := before.Member(n)
-	was := w.arbiter.run[last.IncarnationID]
-	if was == nil || was.dead || last.IncarnationID == w.arbiter.topo.Member(n).IncarnationID {
+	was := w.control.processes[last.IncarnationID]
+	if was == nil || was.dead || last.IncarnationID == w.control.topo.Member(n).IncarnationID {
 		return
 	}
-	if was.deposed = true; was.lease.Valid(was.node.monotonic()) {
+	if was.superseded = true; was.lease.Valid(was.node.monotonic()) {
 		w.fail("node %d has another process, and the old one has a lease", n)
 	}
 	w.Stats.Outlived++
-	was.forget(was.written)
+	was.discardHistoryAfter(was.written)
 }

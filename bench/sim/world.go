@@ -13,10 +13,10 @@ import (
 
 // Faults are how often things go wrong.
 type Faults struct {
-	Drop, Double, Slow float64 // of a message, each as its probability
-	Panic              float64 // of a coordinator, at a message that it takes or sends
-	Stall              float64 // of a shard, at a tick
-	Lag                float64 // of a directory on its way to a node, up to 2 s
+	Drop, Duplicate, Slow float64 // of a message, each as its probability
+	Panic                 float64 // of a coordinator, at a message that it takes or sends
+	Stall                 float64 // of a shard, at a tick
+	Lag                   float64 // of a directory on its way to a node, up to 2 s
 	// What befalls nodes, each as the probability in a faultTick: a cut of links that
 	// heals, a pause of a whole process, its crash, a move of a shard, a planned stop.
 	Cut, Pause, Crash, Move, GracefulRestart float64
@@ -24,26 +24,26 @@ type Faults struct {
 	// SetBack makes the clock of a node whose process starts again show what it did at the
 	// start before.
 	SetBack bool
-	Machines
-	Members
+	MachineFaults
+	MemberFaults
 }
 
 // Members are faults of whole worlds with copies, each as the probability in a faultTick.
-type Members struct {
+type MemberFaults struct {
 	// Second: a node fails, and another one soon after it (second.go). Each shard has three copies then.
-	Second float64
+	DoubleFailure float64
 	// Twin: a member is started anew while its old process lives (twin.go). Also in whole worlds with disks.
-	Twin float64
+	DuplicateProcess float64
 	// Jump: a wall clock is set. Freeze: a machine is stopped with all of its clocks (clocks.go). Jump is for any world.
-	Jump, Freeze float64
+	ClockJump, Freeze float64
 	// Full: a node has no room for copies for a while. It gets none, and may lose those that it has.
-	Full float64
+	OutOfMemory float64
 	// Behind: a node is slow for a while to carry out what it gets for its copies (behind.go).
-	Behind float64
+	ApplyLag float64
 	// Closing makes a process that hears of its own takeover close its shards. Else it keeps them open until it ends.
-	Closing bool
+	CloseOnFailover bool
 	// Tight gives connections limits of held output that are reached all the time (outlet.go). Also in worlds with disks.
-	Tight bool
+	TightLimits bool
 }
 
 // Options make a World.
@@ -60,12 +60,12 @@ type Options struct {
 	// Copies: each node has a partner with all of its log, and one node fails at a time.
 	Replicated bool
 	// Whole: the catalog is the product's and its leader fails (catalog.go), and copies are made over links (partner.go).
-	Whole bool
+	RealCatalog bool
 	// Brief makes most calls on keys that end after a while.
-	Brief bool
+	ExpiringKeys bool
 	// Slices makes commands that handle more than one element go on in slices of two.
 	Slices bool
-	Arrow
+	FaultPoint
 	// Patience is how long any client may wait for a reply, in milliseconds, while its
 	// node runs. 0: patience.
 	ReplyTimeout int64
@@ -74,7 +74,7 @@ type Options struct {
 }
 
 // Arrow is the one place where something goes wrong.
-type Arrow struct {
+type FaultPoint struct {
 	// CrashAt, if not 0, makes the coordinator crash, or with CrashNode the node of
 	// it, that takes or sends the message of this number, counted from 1.
 	CrashAt   int
@@ -85,25 +85,25 @@ type Arrow struct {
 	// both directions, for linkTime.
 	CutAt int
 	// Lasting makes that cut last for longer than anybody may wait. No node suspects another, as a third one reaches both.
-	Lasting bool
+	LastingCut bool
 }
 
 // Times in milliseconds.
 const (
-	startTime   = 1_700_000_000_000
-	fastMost    = 4   // of a message that is not slow
-	slowMost    = 400 // longer than it takes to be sent again
-	stallMost   = 300 // of a shard
-	machineTick = 100 // of coordinators
-	shardTick   = 100 // of shards
-	faultTick   = 100
-	cutMost     = 6000
-	linkTime    = 1500   // of the link that Options.CutAt cuts
-	lastingTime = 40_000 // the same, if it is Lasting
-	pauseMost   = 10000
-	downMost    = 5000 // between a crash and the next start of the process
+	startTime       = 1_700_000_000_000
+	maxFastDelay    = 4   // of a message that is not slow
+	maxSlowDelay    = 400 // longer than it takes to be sent again
+	maxStall        = 300 // of a shard
+	coordinatorTick = 100 // of coordinators
+	shardTick       = 100 // of shards
+	faultTick       = 100
+	maxCut          = 6000
+	shortCutTime    = 1500   // of the link that Options.CutAt cuts
+	lastingCutTime  = 40_000 // the same, if it is Lasting
+	maxPause        = 10000
+	maxDowntime     = 5000 // between a crash and the next start of the process
 	// convalescence is how long after a node was in trouble no other gets into any.
-	convalescence = 4000
+	recoveryTime = 4000
 	// settleLimit is how long what is left may take to end once nothing goes wrong
 	// any more and all nodes know of each other.
 	settleLimit = 5000
@@ -123,28 +123,28 @@ type World struct {
 	schedule
 	o       Options
 	net     network
-	arbiter arbiter
+	control controlPlane
 	nodes   []*node // by number, from 1 on
 	clients []*client
 	done    int // clients that have ended
 
-	history []*moment
-	running *moment // of the command that runs just now, nil: none does
-	calls   map[engine.SagaID]*op
-	newest  []uint64 // by shard: the epoch under which it was opened last
-	times   []timing // by shard
-	ledger  *ledger  // nil: there are no blackouts
-	errs    []string
+	history     []*historyEntry
+	running     *historyEntry // of the command that runs just now, nil: none does
+	calls       map[engine.SagaID]*op
+	lastEpoch   []uint64     // by shard: the epoch under which it was opened last
+	clockBounds []clockBound // by shard
+	ledger      *ledger      // nil: there are no blackouts
+	errs        []string
 
-	tags    int // values that tell writes apart
-	arrows  int
-	crossed int
+	values       int // values that tell writes apart
+	crashPoints  int
+	peerMessages int
 
-	calm      bool  // nothing goes wrong any more
-	awakeAt   int64 // from when on no node is paused either
-	calmedAt  int64 // since when all nodes know of each other, 0: not yet
-	free      int64 // when last nothing was left that others have to wait for
-	settledAt int64 // when nothing of any saga was left, 0: not yet
+	faultsStopped bool  // nothing goes wrong any more
+	awakeAt       int64 // from when on no node is paused either
+	convergedAt   int64 // since when all nodes know of each other, 0: not yet
+	lastUnblocked int64 // when last nothing was left that others have to wait for
+	settledAt     int64 // when nothing of any saga was left, 0: not yet
 
 	// Stats tell what the run has met.
 	Stats Stats
@@ -152,16 +152,16 @@ type World struct {
 
 // Stats count what runs have met.
 type Stats struct {
-	Troubles
-	Disks
+	FaultStats
+	DurabilityStats
 	// What nodes have made of them.
 	Downs, Ups, Moves, Moved, Refused, Fenced int
 	// Sagas. Asks are questions of participants that did not hear from the coordinator.
-	Messages, Wounds, Again, Confirms, Commits, VoteRequests, Blocked, Handed int
+	Messages, Wounds, Retries, Confirms, Commits, VoteRequests, Blocked, Handoffs int
 	// Groups of several calls, those that were undone and done call by call, and those whose
 	// members were told that it is unknown. Keys whose time has come, keys that sagas began
 	// to share, and sagas that waited to have one alone whose time had come.
-	Batches, Told, Expired, Crowds, Alone int
+	Batches, UnknownBatched, Expired, SharedLocks, ExpiryUpgrades int
 	// Orders to prepare that have what a script has done in its workspace.
 	Workspaces int
 	// Calls, and replies that say that the outcome is unknown, or that nothing was done.
@@ -170,53 +170,53 @@ type Stats struct {
 
 // Troubles count faults. OneWay are cuts that leave the other direction, Late are directories that
 // came late, Skewed are nodes whose clocks are off.
-type Troubles struct {
-	Dropped, Doubled, Slowed, Stalls, Cuts, OneWay, Pauses, Crashes, Restarts, Panics, Late, Skewed int
-	Membership
-	Pressure
+type FaultStats struct {
+	Dropped, Duplicated, Slowed, Stalls, Cuts, OneWay, Pauses, Crashes, Restarts, Panics, Late, Skewed int
+	MembershipStats
+	BackpressureStats
 }
 
 // Pressure counts inputs of clients and of streams that were not read at once; of those, for which limit; and commands that were not forwarded for a full stream.
-type Pressure struct{ ClientsStopped, PeersStopped, ForOutput, ForHeld, ForUncommitted, Withheld int }
+type BackpressureStats struct{ ClientsStopped, PeersStopped, ForOutput, ForHeld, ForUncommitted, Withheld int }
 
 // Membership counts what befalls the members of whole worlds.
-type Membership struct {
+type MembershipStats struct {
 	// Links to partners that have broken. Second failures, and those of heirs and of the catalog's leaders. Copies that got the end of a log from another
 	// one. Logs that a holder has taken over within its copy of their heir, and by themselves, as the heir had not shared them.
-	Broken, Seconds, PromotedFailures, Leaders, Extended, Held, Unshared int
+	BrokenLinks, SecondFailures, PromotedFailures, LeaderFailures, Extended, Held, Unshared int
 	// Members that were started beside their old processes; processes that have said that they have led for longer than a lease; and those that
 	// lived when the catalog put another one in their place.
-	Twins, Outlasted, Outlived int
+	DuplicateProcesses, Outlasted, Outlived int
 	// Processes that have closed their shards as they were taken over.
-	Abdicated int
-	Strains
-	Changes
-	Lags
+	SteppedDown int
+	ResourceStats
+	MaintenanceStats
+	ApplyLagStats
 }
 
 // Lags count frames and questions that a partner has carried out later, how often it has stopped reading its link, and partners that were dropped for that or as holders that answer late.
 // The others had to wait for a copy: answers to its owner, heirs, holders that were asked, and takers of shards that were handed over.
-type Lags struct{ Queued, Choked, Outrun, LateResponses, LatePromotions, LateHolders, LateSwitchovers int }
+type ApplyLagStats struct{ Queued, ReadsPaused, TooSlow, LateResponses, LatePromotions, LateSurvivors, LateSwitchovers int }
 
 // Strains count clocks that were set or stood still, reads that a frozen node has answered with what it had, copies that were not
 // begun for lack of room, and those that were given up for that.
-type Strains struct{ Jumps, Freezes, Stale, Cramped, Outgrown int }
+type ResourceStats struct{ Jumps, Freezes, Stale, SyncsRefused, ReplicasEvicted int }
 
 // Changes count what planned stops meet in whole worlds.
-type Changes struct {
+type MaintenanceStats struct {
 	// Failures during an exchange of roles, exchanges that were called off after their proposal, copies that began with what their node had handed
 	// over, and rests that were ended without a next process.
-	Mishaps, Recalled, Adopted, Unawaited int
+	SwitchoverFaults, SwitchoversCancelled, Adopted, RestartsAbandoned int
 }
 
 // Disks count what was on disks: sagas that were prepared, and calls whose changes were not written, and
 // that nobody has heard of. Takeovers are those of a process by its partner. Lent and Returned are shards of planned stops.
-type Disks struct {
-	Revived, Forgotten, Failovers, Lent, Returned int
+type DurabilityStats struct {
+	Recovered, Discarded, Failovers, SwitchedOver, SwitchedBack int
 	// Of whole worlds: leaders of the catalog, shards that were copied to partners, slots that were compared with their copies,
 	// partners that the catalog has added and removed, blackouts, and how often the cluster has gone back to a mark.
 	Elections, FullSyncs, Compared, Added, Removed, Blackouts, Truncations int
-	Drives
+	StoreStats
 }
 
 func (s *Stats) add(o Stats) { add(reflect.ValueOf(s).Elem(), reflect.ValueOf(o)) }
@@ -235,10 +235,10 @@ func add(into, from reflect.Value) {
 func NewWorld(o Options) *World {
 	w := &World{
 		schedule: schedule{rng: rand.New(rand.NewPCG(o.Seed, 0)), now: startTime},
-		o:        o, calls: map[engine.SagaID]*op{}, newest: make([]uint64, o.Setup.shards), times: make([]timing, o.Setup.shards),
+		o:        o, calls: map[engine.SagaID]*op{}, lastEpoch: make([]uint64, o.Setup.shards), clockBounds: make([]clockBound, o.Setup.shards),
 		nodes: make([]*node, o.Nodes+1),
 	}
-	w.net.w, w.arbiter.w = w, w
+	w.net.w, w.control.w = w, w
 	if o.ReplyTimeout == 0 {
 		w.o.ReplyTimeout = defaultReplyTimeout
 	}
@@ -247,17 +247,17 @@ func NewWorld(o Options) *World {
 	}
 	for i := 1; i <= o.Nodes; i++ {
 		w.nodes[i] = &node{w: w, number: directory.MemberNumber(i), clocks: clocks{skew: w.skew()}, boot: 1}
-		if o.Whole && o.Faults.Skew > 0 {
-			w.nodes[i].haste = w.between(-maxHaste, maxHaste)
+		if o.RealCatalog && o.Faults.Skew > 0 {
+			w.nodes[i].drift = w.between(-maxDrift, maxDrift)
 		}
 		if o.Disks || o.Replicated {
 			w.nodes[i].disk = disk.NewMemory()
 		}
 		w.nodes[i].start()
 	}
-	w.arbiter.bootstrap()
+	w.control.bootstrap()
 	for i := range o.Clients {
-		w.clients = append(w.clients, &client{w: w, index: i, left: o.Calls})
+		w.clients = append(w.clients, &client{w: w, index: i, remaining: o.Calls})
 	}
 	return w
 }
@@ -276,16 +276,16 @@ func (w *World) Run() (errs []string) {
 		w.close() // which finds copies that differ
 		errs = w.errs
 	}()
-	w.every(faultTick, w.strike)
-	w.every(faultTick, w.arbiter.tick)
+	w.every(faultTick, w.injectFaults)
+	w.every(faultTick, w.control.tick)
 	if w.ledger != nil {
-		w.every(recoveryPointInterval, w.arbiter.real.startRecoveryPoint)
+		w.every(recoveryPointInterval, w.control.catalog.startRecoveryPoint)
 	}
 	for _, c := range w.clients {
 		w.after(w.delay(), c.next)
 	}
 	for len(w.errs) == 0 && !w.ended() {
-		if w.step(); w.o.Faults.Tight {
+		if w.step(); w.o.Faults.TightLimits {
 			w.checkLimits()
 		}
 	}
@@ -300,20 +300,20 @@ func (w *World) Run() (errs []string) {
 func (w *World) ended() bool {
 	if w.done < len(w.clients) {
 		if w.now > startTime+lifetime {
-			w.stuck("for ever")
+			w.reportStuck("for ever")
 		}
 		return false
 	}
-	if !w.calm {
-		w.soothe()
+	if !w.faultsStopped {
+		w.stopFaults()
 	}
-	if w.calmedAt == 0 && w.agreed() {
-		w.calmedAt = w.now
+	if w.convergedAt == 0 && w.converged() {
+		w.convergedAt = w.now
 	}
 	switch {
-	case w.o.Whole && w.now > w.awakeAt+healLimit && !w.healed():
-		w.fail("not all shards are open and have their copies: %+v", w.arbiter.topo)
-	case w.calmedAt == 0:
+	case w.o.RealCatalog && w.now > w.awakeAt+healLimit && !w.healed():
+		w.fail("not all shards are open and have their copies: %+v", w.control.topo)
+	case w.convergedAt == 0:
 		if w.now > startTime+2*lifetime {
 			w.fail("the nodes do not come to know of each other")
 		}
@@ -321,16 +321,16 @@ func (w *World) ended() bool {
 		if w.settledAt == 0 {
 			w.settledAt = w.now
 		}
-		return w.now > w.settledAt+slowMost && w.unblocked() // what nobody waits for has arrived
-	case w.now > w.calmedAt+forgetLimit, w.hindered() && w.now > max(w.calmedAt, w.free)+settleLimit:
-		w.leaks()
+		return w.now > w.settledAt+maxSlowDelay && w.allUnblocked() // what nobody waits for has arrived
+	case w.now > w.convergedAt+forgetLimit, w.blocksOthers() && w.now > max(w.convergedAt, w.lastUnblocked)+settleLimit:
+		w.reportLeaks()
 	}
 	return false
 }
 
 // hindered tells that something is left that others have to wait for.
-func (w *World) hindered() bool {
-	if !w.agreed() {
+func (w *World) blocksOthers() bool {
+	if !w.converged() {
 		return true
 	}
 	for _, n := range w.nodes[1:] {
@@ -343,13 +343,13 @@ func (w *World) hindered() bool {
 			}
 		}
 	}
-	w.free = w.now
+	w.lastUnblocked = w.now
 	return false
 }
 
 // soothe ends all faults.
-func (w *World) soothe() {
-	w.calm = true
+func (w *World) stopFaults() {
+	w.faultsStopped = true
 	w.net.heal()
 	for _, n := range w.machines()[w.o.Nodes:] {
 		n.retire()
@@ -367,9 +367,9 @@ func (w *World) healed() bool {
 }
 
 // agreed tells that all nodes serve under the same directory and have streams.
-func (w *World) agreed() bool {
+func (w *World) converged() bool {
 	for _, n := range w.nodes[1:] {
-		if n.p == nil || !n.p.serving() || n.p.drive.troubled() || n.p.env.Topology.Load().Epoch != w.arbiter.topo.Epoch {
+		if n.p == nil || !n.p.serving() || n.p.driver.refusesWrites() || n.p.env.Topology.Load().Epoch != w.control.topo.Epoch {
 			return false
 		}
 		for _, o := range w.nodes[1:] {
@@ -378,12 +378,12 @@ func (w *World) agreed() bool {
 			}
 		}
 	}
-	for i := range w.newest {
-		if w.newest[i] != w.arbiter.topo.Assignments[i].Epoch {
+	for i := range w.lastEpoch {
+		if w.lastEpoch[i] != w.control.topo.Assignments[i].Epoch {
 			return false
 		}
 	}
-	return !w.arbiter.unsettled() && (!w.o.Whole || w.healed())
+	return !w.control.unsettled() && (!w.o.RealCatalog || w.healed())
 }
 
 func (w *World) close() {
@@ -407,17 +407,17 @@ func (w *World) trace(format string, args ...any) {
 	}
 }
 
-func (w *World) chance(p float64) bool { return !w.calm && p > 0 && w.rng.Float64() < p }
+func (w *World) chance(p float64) bool { return !w.faultsStopped && p > 0 && w.rng.Float64() < p }
 
-func (w *World) delay() int64 { return w.rng.Int64N(fastMost) }
+func (w *World) delay() int64 { return w.rng.Int64N(maxFastDelay) }
 
 // settled tells that nothing of any saga is left.
 func (w *World) settled() bool {
-	if !w.agreed() {
+	if !w.converged() {
 		return false
 	}
 	for _, n := range w.nodes[1:] {
-		if n.p.sagas.Live() > 0 || n.p.moving() || n.p.outlets.waits() {
+		if n.p.sagas.Live() > 0 || n.p.moving() || n.p.conns.waits() {
 			return false
 		}
 		for _, s := range n.p.shards {
@@ -429,9 +429,9 @@ func (w *World) settled() bool {
 	return true
 }
 
-func (w *World) leaks() {
+func (w *World) reportLeaks() {
 	for _, n := range w.nodes[1:] {
-		if n.p.outlets.waits() {
+		if n.p.conns.waits() {
 			w.fail("node %d: output waits, or input is not read; the log is safe up to %d of %d", n.number, n.p.written, n.p.last())
 		}
 		if live := n.p.sagas.Live(); live > 0 {
@@ -446,12 +446,12 @@ func (w *World) leaks() {
 			w.fail("node %d: a move does not end", n.number)
 		}
 	}
-	w.stuck("and all is calm")
+	w.reportStuck("and all is calm")
 }
 
-func (w *World) stuck(how string) {
+func (w *World) reportStuck(how string) {
 	for _, c := range w.clients {
-		if c.op != nil && c.claim == nil {
+		if c.op != nil && c.wait == nil {
 			w.fail("client %d waits %s for the reply to %v", c.index, how, c.op)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 // LogHandler writes a log to w: for a person where one reads it, which is so wherever w is
 // a terminal, else as lines of key=value for programs.
-func LogHandler(w io.Writer, level slog.Leveler, person bool) slog.Handler {
-	if !person && !Is(w) {
+func LogHandler(w io.Writer, level slog.Leveler, humanReadable bool) slog.Handler {
+	if !humanReadable && !IsTerminal(w) {
 		return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
 	}
 	return newLogHandler(w, StyleOf(w), level)
@@ -20,7 +20,7 @@ func LogHandler(w io.Writer, level slog.Leveler, person bool) slog.Handler {
 
 func newLogHandler(w io.Writer, style Style, level slog.Leveler) slog.Handler {
 	line := &logLine{w: w, style: style}
-	return &logHandler{slog.NewTextHandler(line, &slog.HandlerOptions{Level: level, ReplaceAttr: withoutHead}), line}
+	return &logHandler{slog.NewTextHandler(line, &slog.HandlerOptions{Level: level, ReplaceAttr: dropHeaderAttrs}), line}
 }
 
 // logHandler writes the time, the level and the message in its own way, and leaves the
@@ -32,13 +32,13 @@ type logHandler struct {
 
 // aNode begins messages about the node that the attribute nodeKey names.
 const (
-	aNode   = "a node "
-	nodeKey = "node"
+	nodePrefix = "a node "
+	nodeKey    = "node"
 )
 
 // named has the name of the node that a message is about in its sentence.
-func named(r slog.Record) slog.Record {
-	what, about := strings.CutPrefix(r.Message, aNode)
+func withNodeName(r slog.Record) slog.Record {
+	what, about := strings.CutPrefix(r.Message, nodePrefix)
 	if !about {
 		return r
 	}
@@ -56,10 +56,10 @@ func named(r slog.Record) slog.Record {
 
 // Handle implements slog.Handler.
 func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
-	r = named(r)
+	r = withNodeName(r)
 	h.line.mu.Lock()
 	defer h.line.mu.Unlock()
-	h.line.head = fmt.Sprintf("%s %s %s ", r.Time.Format("15:04:05"), h.line.level(r.Level), r.Message)
+	h.line.header = fmt.Sprintf("%s %s %s ", r.Time.Format("15:04:05"), h.line.level(r.Level), r.Message)
 	return h.Handler.Handle(ctx, r)
 }
 
@@ -75,14 +75,14 @@ func (h *logHandler) WithGroup(name string) slog.Handler {
 
 // logLine puts the head of a message before its attributes.
 type logLine struct {
-	mu    sync.Mutex // of head, and of the embedded handler's writes
-	w     io.Writer
-	style Style
-	head  string
+	mu     sync.Mutex // of head, and of the embedded handler's writes
+	w      io.Writer
+	style  Style
+	header string
 }
 
 func (l *logLine) Write(attrs []byte) (int, error) {
-	if _, err := io.WriteString(l.w, l.head+string(attrs)); err != nil {
+	if _, err := io.WriteString(l.w, l.header+string(attrs)); err != nil {
 		return 0, err
 	}
 	return len(attrs), nil
@@ -99,7 +99,7 @@ func (l *logLine) level(level slog.Level) string {
 }
 
 // withoutHead drops what Handle writes itself.
-func withoutHead(groups []string, a slog.Attr) slog.Attr {
+func dropHeaderAttrs(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey || a.Key == slog.MessageKey) {
 		return slog.Attr{}
 	}

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	name       = "troupe"
-	hint       = "`" + name
-	packageDir = "./cmd/troupe"
-	address    = "github.com/troupedb/troupe/cmd/troupe"
+	programName = "troupe"
+	hintPrefix  = "`" + programName
+	packageDir  = "./cmd/troupe"
+	importPath  = "github.com/troupedb/troupe/cmd/troupe"
 )
 
 // Program returns what a person types to start this program once more, from the same
@@ -22,23 +22,23 @@ const (
 var Program = sync.OnceValue(func() string {
 	executable, err := os.Executable()
 	if err != nil {
-		return name
+		return programName
 	}
 	return program(os.Args[0], executable, isDir(packageDir))
 })
 
 // builtToRun is the path of a program that `go run` has built: in a temporary folder
 // the first time, in the build cache from then on.
-var builtToRun = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]exe[/\\]|[/\\][0-9a-f]{2}[/\\][0-9a-f]{64}-d[/\\]`)
+var goRunExecutable = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]exe[/\\]|[/\\][0-9a-f]{2}[/\\][0-9a-f]{64}-d[/\\]`)
 
 // program is Program for the word by which the system has started the executable.
 // inModule tells that the working directory is the module's root.
 func program(argv0, executable string, inModule bool) string {
 	switch {
-	case builtToRun.MatchString(filepath.Clean(executable)) && inModule:
+	case goRunExecutable.MatchString(filepath.Clean(executable)) && inModule:
 		return "go run " + packageDir
-	case builtToRun.MatchString(filepath.Clean(executable)):
-		return "go run " + address
+	case goRunExecutable.MatchString(filepath.Clean(executable)):
+		return "go run " + importPath
 	}
 	return Quote(argv0)
 }
@@ -49,11 +49,11 @@ func isDir(path string) bool {
 }
 
 // Hints puts Program into the commands that a text names, see the package's comment.
-func Hints(text string) string { return hints(text, Program()) }
+func ExpandHints(text string) string { return expandHints(text, Program()) }
 
-func hints(text, program string) string {
+func expandHints(text, program string) string {
 	for _, end := range []string{" ", "`"} {
-		text = strings.ReplaceAll(text, hint+end, "`"+program+end)
+		text = strings.ReplaceAll(text, hintPrefix+end, "`"+program+end)
 	}
 	return text
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // usualWidth is that of a terminal that does not tell, in columns.
-const usualWidth = 80
+const defaultWidth = 80
 
 // Screen is standard output or standard error. Each Write puts the way in which the
 // program was started into the hints of its text, see Hints.
@@ -21,8 +21,8 @@ func NewScreen(file *os.File) *Screen { return &Screen{file} }
 // Write implements io.Writer.
 func (s *Screen) Write(p []byte) (int, error) {
 	text := p
-	if Program() != name && bytes.Contains(p, []byte(hint)) {
-		text = []byte(Hints(string(p)))
+	if Program() != programName && bytes.Contains(p, []byte(hintPrefix)) {
+		text = []byte(ExpandHints(string(p)))
 	}
 	if n, err := s.file.Write(text); err != nil {
 		return min(n, len(p)), err
@@ -31,7 +31,7 @@ func (s *Screen) Write(p []byte) (int, error) {
 }
 
 // Is tells whether w is a terminal.
-func Is(w io.Writer) bool {
+func IsTerminal(w io.Writer) bool {
 	f := fileOf(w)
 	return f != nil && term.IsTerminal(int(f.Fd()))
 }
@@ -43,7 +43,7 @@ func Width(w io.Writer) int {
 			return columns
 		}
 	}
-	return usualWidth
+	return defaultWidth
 }
 
 func fileOf(w io.Writer) *os.File {

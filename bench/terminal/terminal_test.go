@@ -37,7 +37,7 @@ func TestHints(t *testing.T) {
 		"see `troupe cluster status`, or start it with `troupe`": "see `./troupe cluster status`, or start it with `./troupe`",
 		"the cluster troupe, `troupes`":                          "the cluster troupe, `troupes`",
 	} {
-		if got := hints(text, "./troupe"); got != want {
+		if got := expandHints(text, "./troupe"); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -54,7 +54,7 @@ func TestScreenWritesHints(t *testing.T) {
 	if n, err := NewScreen(f).Write([]byte(text)); n != len(text) || err != nil {
 		t.Errorf("%d %v", n, err)
 	}
-	if got, _ := os.ReadFile(f.Name()); string(got) != Hints(text) {
+	if got, _ := os.ReadFile(f.Name()); string(got) != ExpandHints(text) {
 		t.Errorf("%q", got)
 	}
 }
@@ -74,13 +74,13 @@ func TestClosest(t *testing.T) {
 // TestNoColourWhereNobodyLooks: files and pipes get plain text, 80 columns wide.
 func TestNoColourWhereNobodyLooks(t *testing.T) {
 	var out bytes.Buffer
-	if s := StyleOf(&out); s.Good("a")+s.Bad("b")+s.Warn("c")+s.Strong("d") != "abcd" {
+	if s := StyleOf(&out); s.Good("a")+s.Bad("b")+s.Warn("c")+s.Bold("d") != "abcd" {
 		t.Error("a buffer gets colours")
 	}
-	if Is(&out) || Width(&out) != 80 {
+	if IsTerminal(&out) || Width(&out) != 80 {
 		t.Error("a buffer is taken for a terminal")
 	}
-	if got := (Style{on: true}).Strong("x"); got != "\x1b[1mx\x1b[0m" {
+	if got := (Style{enabled: true}).Bold("x"); got != "\x1b[1mx\x1b[0m" {
 		t.Errorf("%q", got)
 	}
 }

@@ -32,12 +32,12 @@ func (s settingFlag) Set(text string) error {
 func addSettings(f *pflag.FlagSet, cfg *gateway.Config, heading string, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		f.Var(settingFlag{cfg, pairs[i]}, pairs[i], pairs[i+1])
-		under(f, heading, pairs[i])
+		setSection(f, heading, pairs[i])
 	}
 }
 
 // noVariable marks a flag that has no environment variable.
-const noVariable = "no-variable"
+const noEnvAnnotation = "no-variable"
 
 // addUserFlags adds the flags that say who may do what.
 func addUserFlags(f *pflag.FlagSet, cfg *gateway.Config) {
@@ -45,8 +45,8 @@ func addUserFlags(f *pflag.FlagSet, cfg *gateway.Config) {
 		"a node that joins others who have users obeys theirs")
 	f.StringArrayVar(&cfg.Users.Lines, "user", nil, "a user's name and `rules`, in place of --aclfile\n"+
 		"such as 'app on >password ~app:* +@all'; once for each user. It has no environment variable")
-	_ = f.SetAnnotation("user", noVariable, nil) // TROUPE_USER is as whom the other commands log in
-	under(f, "Users", "aclfile", "user")
+	_ = f.SetAnnotation("user", noEnvAnnotation, nil) // TROUPE_USER is as whom the other commands log in
+	setSection(f, "Users", "aclfile", "user")
 	addSettings(f, cfg, "Users",
 		"acl-pubsub-default", "`which` channels a new user has: allchannels or resetchannels (resetchannels)",
 		"acllog-max-len", "`number` of entries that each node keeps for ACL LOG (128)",

@@ -20,10 +20,10 @@ import (
 )
 
 // backupAgain is after what time a backup of --every is tried again that has failed, if the next is not due before.
-const backupAgain = 30 * time.Second
+const backupRetryDelay = 30 * time.Second
 
 func backupCommand() *cobra.Command {
-	node, b := &remote{}, backups{}
+	node, b := &nodeClient{}, backupRun{}
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
 		Short: "Save the keys of the whole cluster, as they are at one moment",
@@ -39,11 +39,11 @@ func backupCommand() *cobra.Command {
 			if err := requireLocalPath(args[0]); err != nil {
 				return err
 			}
-			b.importing, b.dir = newImporting(c, node), args[0]
-			if b.folder, err = backup.Open(b.dir); err != nil {
+			b.importRun, b.dir = newImportRun(c, node), args[0]
+			if b.store, err = backup.Open(b.dir); err != nil {
 				return fmt.Errorf("%w: name another folder", err)
 			}
-			defer b.folder.Close()
+			defer b.store.Close()
 			return b.run()
 		},
 	}
@@ -54,17 +54,17 @@ func backupCommand() *cobra.Command {
 }
 
 // backups is a run of `troupe backup`.
-type backups struct {
-	*importing
-	dir    string
-	folder *backup.Store
-	every  time.Duration
-	keep   int
+type backupRun struct {
+	*importRun
+	dir   string
+	store *backup.Store
+	every time.Duration
+	keep  int
 }
 
 // run makes backups. Only a failure of the first one ends it: that may be a wrong flag.
-func (b *backups) run() error {
-	if err := b.one(); err != nil || b.every == 0 {
+func (b *backupRun) run() error {
+	if err := b.backUpOnce(); err != nil || b.every == 0 {
 		return err
 	}
 	for next := b.began.Add(b.every); ; {
@@ -73,24 +73,24 @@ func (b *backups) run() error {
 			return nil
 		case <-time.After(time.Until(next)):
 		}
-		err := b.one()
+		err := b.backUpOnce()
 		if next = b.began.Add(b.every); err != nil && b.ctx.Err() == nil {
-			next = time.Now().Add(min(b.every, backupAgain))
-			b.say("This backup has FAILED, and is tried again at %s: %v", next.Format(time.TimeOnly), err)
+			next = time.Now().Add(min(b.every, backupRetryDelay))
+			b.printf("This backup has FAILED, and is tried again at %s: %v", next.Format(time.TimeOnly), err)
 		}
 	}
 }
 
 // one makes a backup.
-func (b *backups) one() error {
+func (b *backupRun) backUpOnce() error {
 	defer b.node.close()
-	defer b.erase()
+	defer b.clearProgress()
 	b.began = time.Now()
 	st, err := b.node.status()
 	if err != nil {
 		return err
 	}
-	if _, err := b.node.ask("REPLCONF", "rdb-only", "1"); err != nil {
+	if _, err := b.node.call("REPLCONF", "rdb-only", "1"); err != nil {
 		return err
 	}
 	conn := b.node.conn
@@ -98,25 +98,25 @@ func (b *backups) one() error {
 	if err := conn.Send([]byte("SYNC")); err != nil {
 		return err
 	}
-	file, size, err := conn.Snapshot(answerWait, func() {
-		b.progress(fmt.Sprintf("The cluster has been copying %s for %s.", keyCount(allKeys(st)), length(time.Since(b.began))))
+	file, size, err := conn.Snapshot(replyTimeout, func() {
+		b.progress(fmt.Sprintf("The cluster has been copying %s for %s.", formatKeys(totalKeys(st)), formatDuration(time.Since(b.began))))
 	})
 	if err != nil {
 		return cmp.Or(b.ctx.Err(), fmt.Errorf("%w: try again when `troupe cluster status` says that all shards are served, and none moves", err))
 	}
-	e, err := b.folder.Add(st.Name, b.began, io.TeeReader(file, &download{b.progress, time.Now(), 0, size}))
+	e, err := b.store.Add(st.Name, b.began, io.TeeReader(file, &downloadProgress{b.progress, time.Now(), 0, size}))
 	if err != nil {
 		return cmp.Or(b.ctx.Err(), fmt.Errorf("no backup was added to %s: %w", b.dir, err))
 	}
-	b.say("Saved %s to %s in %s.", keyCount(e.Keys), filepath.Join(b.dir, e.File), length(time.Since(b.began)))
+	b.printf("Saved %s to %s in %s.", formatKeys(e.Keys), filepath.Join(b.dir, e.File), formatDuration(time.Since(b.began)))
 	if b.keep > 0 {
-		return b.folder.Prune(b.keep)
+		return b.store.Prune(b.keep)
 	}
 	return nil
 }
 
 // allKeys returns how many keys the nodes have reported, or session.Unknown.
-func allKeys(st *session.ClusterStatus) (keys int64) {
+func totalKeys(st *session.ClusterStatus) (keys int64) {
 	for i := range st.Nodes {
 		if st.Nodes[i].Keys == session.Unknown {
 			return session.Unknown
@@ -127,20 +127,20 @@ func allKeys(st *session.ClusterStatus) (keys int64) {
 }
 
 // download shows how much of a file has come.
-type download struct {
+type downloadProgress struct {
 	show       func(string)
 	began      time.Time
 	done, size int64
 }
 
-func (d *download) Write(b []byte) (int, error) {
+func (d *downloadProgress) Write(b []byte) (int, error) {
 	d.done += int64(len(b))
 	d.show(fmt.Sprintf("Saved %d %%.%s", 100*d.done/d.size, timeLeft(d.began, d.done, d.size)))
 	return len(b), nil
 }
 
 func restoreCommand() *cobra.Command {
-	node := &remote{}
+	node := &nodeClient{}
 	cmd := &cobra.Command{
 		Use:   "restore DIR",
 		Short: "Load a backup into a cluster that has no keys",
@@ -150,14 +150,14 @@ func restoreCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
-			return restore(newImporting(c, node), args[0])
+			return restore(newImportRun(c, node), args[0])
 		},
 	}
 	node.addFlags(cmd.Flags())
 	return cmd
 }
 
-func restore(m *importing, path string) error {
+func restore(m *importRun, path string) error {
 	if err := requireLocalPath(path); err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func restore(m *importing, path string) error {
 		return cmp.Or(err, fmt.Errorf("%s is nothing that `troupe backup` has made: `troupe import FILE` loads any RDB file", path))
 	}
 	e := all[len(all)-1]
-	m.say("The backup of %s has %s.", e.Started.Local().Format(time.DateTime), keyCount(e.Keys))
+	m.printf("The backup of %s has %s.", e.Started.Local().Format(time.DateTime), formatKeys(e.Keys))
 	if err := e.Verify(dir); err != nil {
 		return fmt.Errorf("%w: name the file of an earlier backup", err)
 	}
@@ -186,11 +186,11 @@ func restore(m *importing, path string) error {
 }
 
 // hasKeys tells whether any node may have keys.
-func hasKeys(node *remote) (bool, error) {
-	text, err := node.ask("INFO", "keyspace", "cluster")
+func hasKeys(node *nodeClient) (bool, error) {
+	text, err := node.call("INFO", "keyspace", "cluster")
 	if has := strings.Contains(text, ":keys="); has || !strings.Contains(text, "cluster_enabled:1") {
 		return has, err
 	}
 	st, err := node.status() // at this port INFO counts the node's own only
-	return err == nil && len(st.Nodes) > 1 && allKeys(st) != 0, err
+	return err == nil && len(st.Nodes) > 1 && totalKeys(st) != 0, err
 }

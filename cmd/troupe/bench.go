@@ -38,9 +38,9 @@ func benchCommand() *cobra.Command {
 			"  troupe bench --command 'LRANGE mylist 0 9' --command DBSIZE --peer\n" +
 			"  troupe bench --target-cluster 3 --peer redis,cluster --workloads GET,MGET\n" +
 			"  troupe bench --watch-latency --rate 5000 --duration 60s --chart latency.html",
-		Args: func(cmd *cobra.Command, args []string) error { return peerArgs(cmd.Flags(), &cfg, args) },
+		Args: func(cmd *cobra.Command, args []string) error { return parsePeerArgs(cmd.Flags(), &cfg, args) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := benchTarget(&cfg, addrs, net.JoinHostPort(host, strconv.Itoa(port))); err != nil {
+			if err := resolveBenchTarget(&cfg, addrs, net.JoinHostPort(host, strconv.Itoa(port))); err != nil {
 				return err
 			}
 			if cfg.WatchLatency && !cmd.Flags().Changed("duration") {
@@ -73,8 +73,8 @@ func benchCommand() *cobra.Command {
 const watchDuration = 30 * time.Second
 
 // benchTarget settles what is measured.
-func benchTarget(cfg *load.Config, addrs []string, addr string) error {
-	if err := nodeLaunch(cfg); err != nil {
+func resolveBenchTarget(cfg *load.Config, addrs []string, addr string) error {
+	if err := configureLaunch(cfg); err != nil {
 		return err
 	}
 	switch {
@@ -92,7 +92,7 @@ func benchTarget(cfg *load.Config, addrs []string, addr string) error {
 
 // nodeLaunch is how --target-cluster starts nodes of this very program, and --peer
 // troupe=PATH those of another.
-func nodeLaunch(cfg *load.Config) error {
+func configureLaunch(cfg *load.Config) error {
 	program, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("this program does not find itself: %w", err)
@@ -107,7 +107,7 @@ func nodeLaunch(cfg *load.Config) error {
 
 // peerArgs takes the names in `--peer cluster` and `--peer redis,cluster`: as
 // --peer may stand alone, its parser leaves a word that follows to the arguments.
-func peerArgs(f *pflag.FlagSet, cfg *load.Config, args []string) error {
+func parsePeerArgs(f *pflag.FlagSet, cfg *load.Config, args []string) error {
 	if len(args) == 1 && f.Changed("peer") && slices.Equal(cfg.Peers, []string{load.PeerRedis}) {
 		cfg.Peers = strings.Split(args[0], ",")
 		args = nil
@@ -145,14 +145,14 @@ func serverFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.IntVar(&cfg.TargetPID, "target-pid", cfg.TargetPID, "process `id` of the server; without it the server is asked")
 	f.BoolVar(&cfg.Flush, "flush", cfg.Flush, "delete all data of the server before each workload")
 	f.BoolVar(&cfg.KeepKeys, "keep", cfg.KeepKeys, "leave the keys of the run at the server")
-	under(f, "What is measured", "host", "port", "addrs", "user", "pass", "askpass", "target-cluster", "target-pid", "flush", "keep")
+	setSection(f, "What is measured", "host", "port", "addrs", "user", "pass", "askpass", "target-cluster", "target-pid", "flush", "keep")
 }
 
 func peerFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.Var(peerList{&cfg.Peers}, "peer", "`servers` to measure in turns with it: redis (if none is named), cluster, troupe=PATH, or several with commas")
 	f.Lookup("peer").NoOptDefVal = load.PeerRedis
 	f.StringVar(&cfg.PeerServer, "peer-server", cfg.PeerServer, "the redis-server `program`")
-	under(f, "What it is compared with", "peer", "peer-server")
+	setSection(f, "What it is compared with", "peer", "peer-server")
 }
 
 func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
@@ -171,7 +171,7 @@ func loadFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.StringVar(&cfg.Driver, "driver", cfg.Driver, "`what` makes the load: "+load.DriverBuiltin+" or "+load.DriverRedisBenchmark)
 	f.IntVar(&cfg.Threads, "threads", cfg.Threads, "event loops of the built-in driver")
 	f.StringVar(&cfg.RedisBenchmark, "redis-benchmark", cfg.RedisBenchmark, "the redis-benchmark `program`")
-	under(f, "The load", "workloads", "command", "pipelines", "clients", "keys", "collections", "value-size", "skew", "seed", "slot-aware",
+	setSection(f, "The load", "workloads", "command", "pipelines", "clients", "keys", "collections", "value-size", "skew", "seed", "slot-aware",
 		"hash-tags", "driver", "threads", "redis-benchmark")
 }
 
@@ -180,18 +180,18 @@ func roundFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.IntVar(&cfg.Requests, "requests", cfg.Requests, "requests a round; 0: --duration ends it")
 	f.IntVar(&cfg.Rounds, "rounds", cfg.Rounds, "measured rounds of each workload and pipeline")
 	f.IntVar(&cfg.Warmup, "warmup", cfg.Warmup, "rounds before them that are not measured")
-	under(f, "Rounds", "duration", "requests", "rounds", "warmup")
+	setSection(f, "Rounds", "duration", "requests", "rounds", "warmup")
 }
 
 func watchFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.BoolVar(&cfg.WatchLatency, "watch-latency", cfg.WatchLatency, fmt.Sprintf(
 		"keep a steady load up for --duration (%v) and tell each second's latencies and errors; GET and SET, unless --workloads says", watchDuration))
 	f.IntVar(&cfg.Rate, "rate", cfg.Rate, "requests a second that it sends, however slow the answers; 0: as many as are answered")
-	under(f, "A cluster while it changes", "watch-latency", "rate")
+	setSection(f, "A cluster while it changes", "watch-latency", "rate")
 
 	f.StringVar(&cfg.Chart, "chart", cfg.Chart, "`file` for a chart, .svg or .html")
 	f.StringVar(&cfg.Out, "out", cfg.Out, "`file` for the figures, JSON")
-	under(f, "Reports", "chart", "out")
+	setSection(f, "Reports", "chart", "out")
 }
 
 func memoryFlags(f *pflag.FlagSet, cfg *load.Config) {
@@ -200,5 +200,5 @@ func memoryFlags(f *pflag.FlagSet, cfg *load.Config) {
 	f.IntVar(&cfg.IdleClients, "idle-clients", cfg.IdleClients, "connections of idle")
 	f.DurationVar(&cfg.IdleDuration, "idle-duration", cfg.IdleDuration, "how long it watches them")
 	f.DurationVar(&cfg.Settle, "settle", cfg.Settle, "how long a server may tidy up before its memory is read")
-	under(f, "The workloads fill and idle, which measure memory", "fill-keys", "fill-value-size", "idle-clients", "idle-duration", "settle")
+	setSection(f, "The workloads fill and idle, which measure memory", "fill-keys", "fill-value-size", "idle-clients", "idle-duration", "settle")
 }

@@ -18,7 +18,7 @@ func parsePeers(line string) ([]string, error) {
 	if err := f.Parse(strings.Fields(line)); err != nil {
 		return nil, err
 	}
-	err := peerArgs(f, &cfg, f.Args())
+	err := parsePeerArgs(f, &cfg, f.Args())
 	return cfg.Peers, err
 }
 
@@ -50,17 +50,17 @@ func TestPeersAreNamedInEveryWay(t *testing.T) {
 
 func TestBenchTargetIsOneOfThree(t *testing.T) {
 	cfg := load.DefaultConfig()
-	if err := benchTarget(&cfg, nil, "h:1"); err != nil || !slices.Equal(cfg.Addrs, []string{"h:1"}) {
+	if err := resolveBenchTarget(&cfg, nil, "h:1"); err != nil || !slices.Equal(cfg.Addrs, []string{"h:1"}) {
 		t.Errorf("%q %v", cfg.Addrs, err)
 	}
-	if err := benchTarget(&cfg, []string{"a:1", "b:2"}, "h:1"); err != nil || !slices.Equal(cfg.Addrs, []string{"a:1", "b:2"}) {
+	if err := resolveBenchTarget(&cfg, []string{"a:1", "b:2"}, "h:1"); err != nil || !slices.Equal(cfg.Addrs, []string{"a:1", "b:2"}) {
 		t.Errorf("%q %v", cfg.Addrs, err)
 	}
 	cfg.TargetNodes = 3
-	if err := benchTarget(&cfg, []string{"a:1"}, "h:1"); err == nil {
+	if err := resolveBenchTarget(&cfg, []string{"a:1"}, "h:1"); err == nil {
 		t.Error("both started and named")
 	}
-	if err := benchTarget(&cfg, nil, "h:1"); err != nil || cfg.Addrs != nil || cfg.Launch.Program == "" {
+	if err := resolveBenchTarget(&cfg, nil, "h:1"); err != nil || cfg.Addrs != nil || cfg.Launch.Program == "" {
 		t.Errorf("%+v %v", cfg, err)
 	}
 }

@@ -37,8 +37,8 @@ const (
 	certFile     = "cert.pem"
 	keyFile      = "key.pem"
 
-	authorityDir = "authority"
-	usualClient  = "client"
+	authorityDir      = "authority"
+	defaultClientName = "client"
 )
 
 func certCommand() *cobra.Command {
@@ -60,7 +60,7 @@ func certCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "troupe-tls", "`folder` for all of it")
-	cmd.Flags().StringSliceVar(&clients, "client", nil, "`names` of clients to make folders for, with commas; the first run makes one called "+usualClient)
+	cmd.Flags().StringSliceVar(&clients, "client", nil, "`names` of clients to make folders for, with commas; the first run makes one called "+defaultClientName)
 	return cmd
 }
 
@@ -86,7 +86,7 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 	_, err := os.Stat(filepath.Join(out, authorityDir))
 	first := errors.Is(err, fs.ErrNotExist)
 	if first && len(clients) == 0 {
-		clients = []string{usualClient}
+		clients = []string{defaultClientName}
 	}
 	if err := checkNames(out, hosts, clients); err != nil {
 		return err
@@ -95,10 +95,10 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 	if err != nil {
 		return err
 	}
-	var firsts []string
+	var hostDirs []string
 	for _, list := range hosts {
 		names := strings.Split(list, ",")
-		firsts = append(firsts, names[0])
+		hostDirs = append(hostDirs, names[0])
 		more := map[string][]byte{caFile: a.nodes.Cert, clientCAFile: a.clients.Cert, auth.FileName: a.secret}
 		if err := issue(out, a.nodes, append(names, "localhost", "127.0.0.1", "::1"), more); err != nil {
 			return err
@@ -109,7 +109,7 @@ func makeCerts(w io.Writer, out string, hosts, clients []string) error {
 			return err
 		}
 	}
-	explainCerts(w, out, firsts, clients, first)
+	printCertInstructions(w, out, hostDirs, clients, first)
 	return nil
 }
 
@@ -168,9 +168,9 @@ func writeSecret(dir, name string, text []byte) error {
 }
 
 // explainCerts tells what to do with the folders.
-func explainCerts(w io.Writer, out string, hosts, clients []string, first bool) {
+func printCertInstructions(w io.Writer, out string, hosts, clients []string, first bool) {
 	show := func(format string, args ...any) {
-		fmt.Fprintf(w, "  %s\n", terminal.StyleOf(w).Strong(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(w, "  %s\n", terminal.StyleOf(w).Bold(fmt.Sprintf(format, args...)))
 	}
 	in := func(names ...string) string { return terminal.Quote(filepath.Join(out, filepath.Join(names...))) }
 	join, node := "", "HOST"
@@ -191,7 +191,7 @@ func explainCerts(w io.Writer, out string, hosts, clients []string, first bool) 
 		fmt.Fprintf(w, "Clients connect with the files in %s:\n", in(name))
 		target := suggest.Target{Host: node, Port: gateway.DefaultConfig().Port, TLS: true, Files: filesIn(filepath.Join(out, name))}
 		show("%s", target.RedisCLI())
-		show("%s", typed(target.Troupe("cluster status")))
+		show("%s", withProgramName(target.Troupe("cluster status")))
 	}
 	if first {
 		fmt.Fprintf(w, "Keep %s secret, and off the nodes. You need it to add nodes and to renew certificates.\n", in(authorityDir))

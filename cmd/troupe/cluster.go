@@ -18,7 +18,7 @@ import (
 
 // clusterCommand is `troupe cluster`. Any node answers for the whole cluster.
 func clusterCommand() *cobra.Command {
-	node := &remote{}
+	node := &nodeClient{}
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Show and steer a cluster",
@@ -33,7 +33,7 @@ func clusterCommand() *cobra.Command {
 	return cmd
 }
 
-func statusCommand(node *remote) *cobra.Command {
+func statusCommand(node *nodeClient) *cobra.Command {
 	var asJSON, watch, shards bool
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -44,7 +44,7 @@ func statusCommand(node *remote) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			out := c.OutOrStdout()
-			p := page{node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), shards: shards}
+			p := statusView{node: node, out: out, style: terminal.StyleOf(out), target: targetOf(c.Flags()), shards: shards}
 			show := p.show
 			if asJSON {
 				show = showJSON
@@ -60,7 +60,7 @@ func statusCommand(node *remote) *cobra.Command {
 				return err
 			}
 			if !allServed(st) {
-				return unserved
+				return exitUnavailable
 			}
 			return nil
 		},
@@ -77,7 +77,7 @@ func showJSON(w io.Writer, st *session.ClusterStatus, _ time.Time) error {
 	return e.Encode(st)
 }
 
-func rebalanceCommand(node *remote) *cobra.Command {
+func rebalanceCommand(node *nodeClient) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:   "rebalance",
@@ -88,15 +88,15 @@ func rebalanceCommand(node *remote) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
 			if dry {
-				return preview(node, c.OutOrStdout())
+				return previewRebalance(node, c.OutOrStdout())
 			}
-			moves, err := node.ask("TROUPE", "REBALANCE")
+			moves, err := node.call("TROUPE", "REBALANCE")
 			if err != nil {
 				return err
 			}
 			switch moves {
 			case "0":
-				fmt.Fprintln(c.OutOrStdout(), noMoves)
+				fmt.Fprintln(c.OutOrStdout(), noMovesMessage)
 			default:
 				fmt.Fprintf(c.OutOrStdout(), "Shards that move: %s. Follow them with `troupe cluster status --watch`.\n", moves)
 			}
@@ -107,16 +107,16 @@ func rebalanceCommand(node *remote) *cobra.Command {
 	return cmd
 }
 
-const noMoves = "The shards are spread evenly: none has to move."
+const noMovesMessage = "The shards are spread evenly: none has to move."
 
 // preview shows what a rebalance would move.
-func preview(node *remote, out io.Writer) error {
+func previewRebalance(node *nodeClient, out io.Writer) error {
 	st, err := node.status()
 	if err != nil {
 		return err
 	}
 	if len(st.Planned) == 0 {
-		fmt.Fprintln(out, noMoves)
+		fmt.Fprintln(out, noMovesMessage)
 	}
 	for _, m := range st.Planned {
 		fmt.Fprintf(out, "Shard %d would move from %s to %s: %s.\n", m.Shard, nameOf(st, m.From), nameOf(st, m.To), health.MoveReason(m.Reason))
@@ -124,8 +124,8 @@ func preview(node *remote, out io.Writer) error {
 	return nil
 }
 
-func removeCommand(node *remote) *cobra.Command {
-	var sure confirmation
+func removeCommand(node *nodeClient) *cobra.Command {
+	var confirmer confirmation
 	cmd := &cobra.Command{
 		Use:   "forget NODE",
 		Short: "Remove a node that is down, and give up the data that only it had",
@@ -134,14 +134,14 @@ func removeCommand(node *remote) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			defer node.close()
-			return removeNode(c, node, args[0], &sure)
+			return removeNode(c, node, args[0], &confirmer)
 		},
 	}
-	sure.add(cmd)
+	confirmer.addFlag(cmd)
 	return cmd
 }
 
-func removeNode(c *cobra.Command, node *remote, nodeArg string, sure *confirmation) error {
+func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *confirmation) error {
 	st, err := node.status()
 	if err != nil {
 		return err
@@ -151,47 +151,47 @@ func removeNode(c *cobra.Command, node *remote, nodeArg string, sure *confirmati
 	if n != nil {
 		args[2] = n.ID // which stays its own, whatever else changes
 	}
-	given := "It had no keys."
+	result := "It had no keys."
 	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
-		given = fmt.Sprintf("Node %s takes its %s over, from the copy on its disk.", nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
+		result = fmt.Sprintf("Node %s takes its %s over, from the copy on its disk.", nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.StaleAt != 0 {
 		warning := "Node %s is down, and only a stale replica on %s is left. If it is forgotten, its latest writes are lost for good."
-		if err := sure.ask(c, fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
+		if err := confirmer.confirm(c, fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
-		given = fmt.Sprintf("Node %s takes its %s over, from its stale replica.", nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
+		result = fmt.Sprintf("Node %s takes its %s over, from its stale replica.", nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
 	} else if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.Keys != 0 {
 		warning := "Node %s is down with %s and %s that only it had.\nIf it is forgotten they are lost for good, even if it comes back."
 		if n.OnDisk {
 			warning = "Node %s is down with %s and %s that are on its disk only: start it again, and they are there.\n" +
 				"If it is forgotten they are given up: when it comes back it moves them aside, and no node reads them any more."
 		}
-		if err := sure.ask(c, fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), keyCount(n.Keys))); err != nil {
+		if err := confirmer.confirm(c, fmt.Sprintf(warning, nodeName(n), plural(n.Shards, "shard"), formatKeys(n.Keys))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
-		given = fmt.Sprintf("Shards that begin empty on other nodes: %d.", n.Shards)
+		result = fmt.Sprintf("Shards that begin empty on other nodes: %d.", n.Shards)
 	}
-	if _, err := node.ask(args...); err != nil {
+	if _, err := node.call(args...); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.OutOrStdout(), "Node %s is forgotten. %s\n", nodeArg, given)
+	fmt.Fprintf(c.OutOrStdout(), "Node %s is forgotten. %s\n", nodeArg, result)
 	return nil
 }
 
 // keyCount is a number of keys, which may not be known.
-func keyCount(keys int64) string {
+func formatKeys(keys int64) string {
 	if keys == session.Unknown {
 		return "an unknown number of keys"
 	}
 	if keys == 1 {
 		return "1 key"
 	}
-	return count(keys) + " keys"
+	return formatCount(keys) + " keys"
 }
 
-func moveCommand(node *remote) *cobra.Command {
+func moveCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move SHARD NODE",
 		Short: "Move a shard to a node, while it serves",
@@ -201,7 +201,7 @@ func moveCommand(node *remote) *cobra.Command {
 				return fmt.Errorf("%q is no number of a shard: see `troupe cluster status`", args[0])
 			}
 			defer node.close()
-			if _, err := node.ask("TROUPE", "MOVE", args[0], args[1]); err != nil {
+			if _, err := node.call("TROUPE", "MOVE", args[0], args[1]); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Shard %s goes to %s. Follow it with `troupe cluster status --watch`.\n", args[0], args[1])
@@ -210,7 +210,7 @@ func moveCommand(node *remote) *cobra.Command {
 	}
 }
 
-func drainCommand(node *remote) *cobra.Command {
+func drainCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Make a node hand its shards over, and wait until it is empty",
@@ -225,9 +225,9 @@ func drainCommand(node *remote) *cobra.Command {
 }
 
 // pollEvery is how often a drain's progress is looked at.
-const pollEvery = 500 * time.Millisecond
+const pollInterval = 500 * time.Millisecond
 
-func drain(ctx context.Context, node *remote, nodeArg string, out io.Writer) error {
+func drain(ctx context.Context, node *nodeClient, nodeArg string, out io.Writer) error {
 	st, err := node.status()
 	if err != nil {
 		return err
@@ -235,30 +235,30 @@ func drain(ctx context.Context, node *remote, nodeArg string, out io.Writer) err
 	if found := findNode(st, nodeArg); found != nil {
 		nodeArg = found.ID // which stays its own, whatever else changes
 	}
-	if _, err := node.ask("TROUPE", "DRAIN", nodeArg); err != nil {
+	if _, err := node.call("TROUPE", "DRAIN", nodeArg); err != nil {
 		return err
 	}
-	p := progress{w: out, live: terminal.Is(out)}
+	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
 	for {
 		st, err := node.status()
 		if err != nil {
-			return p.end(err)
+			return p.finish(err)
 		}
 		n := findNode(st, nodeArg)
 		switch {
 		case n == nil:
-			return p.end(nil, "The node has left the cluster.")
+			return p.finish(nil, "The node has left the cluster.")
 		case n.State == "down":
-			return p.end(fmt.Errorf("node %s went down with %d shards still on it: start it again, or give them up with "+
+			return p.finish(fmt.Errorf("node %s went down with %d shards still on it: start it again, or give them up with "+
 				"`troupe cluster forget %[1]s`", nodeName(n), n.Shards))
 		case st.Drained(n):
-			return p.end(nil, fmt.Sprintf("Node %s is empty: it can be stopped now, and nothing is lost.", nodeName(n)))
+			return p.finish(nil, fmt.Sprintf("Node %s is empty: it can be stopped now, and nothing is lost.", nodeName(n)))
 		}
 		p.show(drainLine(st, n))
 		select {
 		case <-ctx.Done():
-			return p.end(nil, fmt.Sprintf("Node %s goes on with it: see `troupe cluster status --watch`.", nodeName(n)))
-		case <-time.After(pollEvery):
+			return p.finish(nil, fmt.Sprintf("Node %s goes on with it: see `troupe cluster status --watch`.", nodeName(n)))
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -271,7 +271,7 @@ func drainLine(st *session.ClusterStatus, n *session.NodeStatus) string {
 	line := fmt.Sprintf("%s: %s left", nodeName(n), plural(n.Shards, "shard"))
 	for i := range st.Moves {
 		if m := &st.Moves[i]; m.From == n.Number {
-			line += fmt.Sprintf(", shard %d → %s %s", m.Shard, nameOf(st, m.To), percent(m))
+			line += fmt.Sprintf(", shard %d → %s %s", m.Shard, nameOf(st, m.To), movePercent(m))
 		}
 	}
 	return line
@@ -279,14 +279,14 @@ func drainLine(st *session.ClusterStatus, n *session.NodeStatus) string {
 
 // findNode finds a node as the server does: by name, identity, the beginning of
 // one, or address.
-func findNode(st *session.ClusterStatus, word string) *session.NodeStatus {
+func findNode(st *session.ClusterStatus, query string) *session.NodeStatus {
 	var found *session.NodeStatus
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
-		if n.ID == word || n.Name == word {
+		if n.ID == query || n.Name == query {
 			return n
 		}
-		if strings.HasPrefix(n.ID, word) || nodeAddress(n) == word {
+		if strings.HasPrefix(n.ID, query) || nodeAddress(n) == query {
 			if found != nil {
 				return nil
 			}
@@ -298,16 +298,16 @@ func findNode(st *session.ClusterStatus, word string) *session.NodeStatus {
 
 // progress shows one line that changes: in place on a terminal, else each time
 // that it says something new.
-type progress struct {
-	w    io.Writer
-	live bool
-	last string
+type progressLine struct {
+	w          io.Writer
+	isTerminal bool
+	last       string
 }
 
-func (p *progress) show(line string) {
+func (p *progressLine) show(line string) {
 	switch {
 	case line == p.last:
-	case p.live:
+	case p.isTerminal:
 		fmt.Fprintf(p.w, "\r\x1b[K%s", line)
 	default:
 		fmt.Fprintln(p.w, line)
@@ -316,11 +316,11 @@ func (p *progress) show(line string) {
 }
 
 // end closes the line and says what has come of it.
-func (p *progress) end(err error, words ...string) error {
-	if p.live && p.last != "" {
+func (p *progressLine) finish(err error, messages ...string) error {
+	if p.isTerminal && p.last != "" {
 		fmt.Fprintln(p.w)
 	}
-	for _, w := range words {
+	for _, w := range messages {
 		fmt.Fprintln(p.w, w)
 	}
 	return err
@@ -328,8 +328,8 @@ func (p *progress) end(err error, words ...string) error {
 
 // watchStatus shows the status each second until the context ends. A node that
 // does not answer for a while is waited for.
-func watchStatus(ctx context.Context, node *remote, out io.Writer, show func(io.Writer, *session.ClusterStatus, time.Time) error) error {
-	live := terminal.Is(out)
+func watchStatus(ctx context.Context, node *nodeClient, out io.Writer, show func(io.Writer, *session.ClusterStatus, time.Time) error) error {
+	live := terminal.IsTerminal(out)
 	for {
 		var page strings.Builder
 		st, err := node.status()

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/gateway/health"
 )
 
-func acknowledgeLossCommand(node *remote) *cobra.Command {
+func acknowledgeLossCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "acknowledge-loss ID",
 		Short: "Stop reporting a loss of data",
@@ -25,7 +25,7 @@ func acknowledgeLossCommand(node *remote) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if _, err := node.ask("TROUPE", "ACKNOWLEDGE-LOSS", args[0]); err != nil {
+			if _, err := node.call("TROUPE", "ACKNOWLEDGE-LOSS", args[0]); err != nil {
 				return err
 			}
 			if len(st.Losses) == 0 || st.Losses[0].ID > id {

@@ -15,10 +15,10 @@ import (
 
 // recoverWait is how long the nodes that are left may take to serve again: they find each
 // other within seconds.
-const recoverWait = 30 * time.Second
+const recoverTimeout = 30 * time.Second
 
-func recoverCommand(node *remote) *cobra.Command {
-	var sure confirmation
+func recoverCommand(node *nodeClient) *cobra.Command {
+	var confirmer confirmation
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Go on without most of the nodes, when they are gone for good",
@@ -29,14 +29,14 @@ func recoverCommand(node *remote) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			defer node.close()
-			return recoverCluster(c, node, &sure)
+			return recoverCluster(c, node, &confirmer)
 		},
 	}
-	sure.add(cmd)
+	confirmer.addFlag(cmd)
 	return cmd
 }
 
-func recoverCluster(c *cobra.Command, node *remote, sure *confirmation) error {
+func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation) error {
 	st, err := node.status()
 	if err != nil {
 		return err
@@ -46,42 +46,42 @@ func recoverCluster(c *cobra.Command, node *remote, sure *confirmation) error {
 		return errors.New("this node is in touch with most of the cluster, so there is nothing to recover: " +
 			"a node that is down for good is removed with `troupe cluster forget NODE`")
 	}
-	if err := sure.ask(c, fmt.Sprintf("Missing: %s, with %s and %s that only they had.\n"+
+	if err := confirmer.confirm(c, fmt.Sprintf("Missing: %s, with %s and %s that only they had.\n"+
 		"If the cluster goes on without them these keys are lost for good, even if they come back.",
-		strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), keyCount(m.Keys))); err != nil {
+		strings.Join(m.Nodes, ", "), plural(m.Shards, "shard"), formatKeys(m.Keys))); err != nil {
 		return err
 	}
-	if _, err := node.ask("TROUPE", "RECOVER", "YES"); err != nil {
+	if _, err := node.call("TROUPE", "RECOVER", "YES"); err != nil {
 		return err
 	}
-	return awaitServed(c.Context(), node, c.OutOrStdout())
+	return waitUntilServed(c.Context(), node, c.OutOrStdout())
 }
 
 // awaitServed shows how many shards are served until all are.
-func awaitServed(ctx context.Context, node *remote, out io.Writer) error {
-	p := progress{w: out, live: terminal.Is(out)}
-	for end := time.Now().Add(recoverWait); ; {
+func waitUntilServed(ctx context.Context, node *nodeClient, out io.Writer) error {
+	p := progressLine{w: out, isTerminal: terminal.IsTerminal(out)}
+	for end := time.Now().Add(recoverTimeout); ; {
 		st, err := node.status()
 		if err != nil {
-			return p.end(err)
+			return p.finish(err)
 		}
-		far := fmt.Sprintf("%d of %d shards are served", served(st), len(st.Shards))
+		summary := fmt.Sprintf("%d of %d shards are served", servedShards(st), len(st.Shards))
 		if allServed(st) {
-			return p.end(nil, fmt.Sprintf("The cluster goes on: %s, %s, all served.", plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
+			return p.finish(nil, fmt.Sprintf("The cluster goes on: %s, %s, all served.", plural(len(st.Nodes), "node"), plural(len(st.Shards), "shard")))
 		}
 		if time.Now().After(end) {
-			return p.end(fmt.Errorf("the cluster goes on, and not all of it serves yet: %s\nSee `troupe cluster status --watch`", far))
+			return p.finish(fmt.Errorf("the cluster goes on, and not all of it serves yet: %s\nSee `troupe cluster status --watch`", summary))
 		}
-		p.show(far)
+		p.show(summary)
 		select {
 		case <-ctx.Done():
-			return p.end(nil, "It goes on: see `troupe cluster status --watch`.")
-		case <-time.After(pollEvery):
+			return p.finish(nil, "It goes on: see `troupe cluster status --watch`.")
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-func served(st *session.ClusterStatus) (n int) {
+func servedShards(st *session.ClusterStatus) (n int) {
 	for i := range st.Shards {
 		if st.Shards[i].Up {
 			n++

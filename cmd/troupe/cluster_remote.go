@@ -21,13 +21,13 @@ import (
 // Waits for a node: to take a connection, and to answer, for which it may have to
 // wait for the election of a catalog's leader.
 const (
-	dialWait   = 3 * time.Second
-	answerWait = 20 * time.Second
+	dialTimeout  = 3 * time.Second
+	replyTimeout = 20 * time.Second
 )
 
 // remote is a node that the command line talks to. It connects when it is first
 // asked, and again after the connection was lost.
-type remote struct {
+type nodeClient struct {
 	host       string
 	port       int
 	user, pass string
@@ -37,22 +37,22 @@ type remote struct {
 }
 
 // addFlags adds the flags that say where the node is, and how to log in.
-func (r *remote) addFlags(f *pflag.FlagSet) {
+func (r *nodeClient) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&r.host, "host", "127.0.0.1", "`address` of a node")
 	f.IntVar(&r.port, "port", 6379, "`port` of that node")
 	f.StringVar(&r.socket, "socket", "", "`path` of its Unix socket, in place of --host and --port")
 	f.StringVar(&r.user, "user", "", "`name` of the user to log in as (default)")
 	f.StringVar(&r.pass, "pass", "", "`password` of that user, or of the cluster (requirepass)")
 	addAskPass(f)
-	under(f, "The node that is asked", "host", "port", "socket", "user", "pass", "askpass")
+	setSection(f, "The node that is asked", "host", "port", "socket", "user", "pass", "askpass")
 	r.tls.addFlags(f)
 }
 
-func (r *remote) addr() string {
+func (r *nodeClient) addr() string {
 	return cmp.Or(r.socket, net.JoinHostPort(r.host, strconv.Itoa(r.port)))
 }
 
-func (r *remote) close() {
+func (r *nodeClient) close() {
 	if r.conn != nil {
 		_ = r.conn.Close() // nothing is unsent
 		r.conn = nil
@@ -60,7 +60,7 @@ func (r *remote) close() {
 }
 
 // ask sends a command and returns the text of its reply.
-func (r *remote) ask(args ...string) (string, error) {
+func (r *nodeClient) call(args ...string) (string, error) {
 	if r.conn == nil {
 		if err := r.connect(); err != nil {
 			return "", err
@@ -70,9 +70,9 @@ func (r *remote) ask(args ...string) (string, error) {
 }
 
 // dial opens a connection to the node that is not logged in.
-func (r *remote) dial() (c net.Conn, err error) {
+func (r *nodeClient) dial() (c net.Conn, err error) {
 	config, err := r.tls.config()
-	switch d := (&net.Dialer{Timeout: dialWait}); {
+	switch d := (&net.Dialer{Timeout: dialTimeout}); {
 	case err != nil:
 		return nil, err
 	case r.socket != "":
@@ -94,7 +94,7 @@ func (r *remote) dial() (c net.Conn, err error) {
 	return c, nil
 }
 
-func (r *remote) connect() error {
+func (r *nodeClient) connect() error {
 	c, err := r.dial()
 	if err != nil {
 		return err
@@ -112,13 +112,13 @@ func (r *remote) connect() error {
 	return err
 }
 
-func (r *remote) do(args ...string) (string, error) {
-	v, err := r.conn.Do(answerWait, args...)
+func (r *nodeClient) do(args ...string) (string, error) {
+	v, err := r.conn.Do(replyTimeout, args...)
 	var timeout net.Error
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		r.close()
-		return "", fmt.Errorf("the node at %s has not answered within %v: ask another with --host and --port", r.addr(), answerWait)
+		return "", fmt.Errorf("the node at %s has not answered within %v: ask another with --host and --port", r.addr(), replyTimeout)
 	case err != nil && strings.Contains(err.Error(), "remote error: tls"):
 		r.close()
 		return "", fmt.Errorf("the node at %s wants a client's certificate (%w): give one with --tls-dir, or --cert and --key", r.addr(), err)
@@ -126,13 +126,13 @@ func (r *remote) do(args ...string) (string, error) {
 		r.close()
 		return "", fmt.Errorf("the node at %s has ended the connection (%w): ask another with --host and --port", r.addr(), err)
 	case v.Kind == wire.Error:
-		return "", r.refused(suggest.Strip(string(v.Text)))
+		return "", r.explainError(suggest.Strip(string(v.Text)))
 	}
 	return string(v.Text), nil
 }
 
 // refused says what an error of the node means for who typed the command.
-func (r *remote) refused(text string) error {
+func (r *nodeClient) explainError(text string) error {
 	code, rest, _ := strings.Cut(text, " ")
 	switch {
 	case code == "NOAUTH":
@@ -151,8 +151,8 @@ func (r *remote) refused(text string) error {
 	return errors.New(text)
 }
 
-func (r *remote) status() (*session.ClusterStatus, error) {
-	text, err := r.ask("TROUPE", "STATUS")
+func (r *nodeClient) status() (*session.ClusterStatus, error) {
+	text, err := r.call("TROUPE", "STATUS")
 	if err != nil {
 		return nil, err
 	}

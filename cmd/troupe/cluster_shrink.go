@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-func shrinkCommand(node *remote) *cobra.Command {
+func shrinkCommand(node *nodeClient) *cobra.Command {
 	return &cobra.Command{
 		Use:   "shrink N",
 		Short: "Drain all nodes but the first N, and wait until they are empty",
@@ -26,13 +26,13 @@ func shrinkCommand(node *remote) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			nodes := slices.DeleteFunc(inOrder(st.Nodes), func(n *session.NodeStatus) bool { return n.Witness })
+			nodes := slices.DeleteFunc(sortedNodes(st.Nodes), func(n *session.NodeStatus) bool { return n.Witness })
 			if len(nodes) <= stay {
 				fmt.Fprintf(c.OutOrStdout(), "The cluster has %s: none has to go.\n", plural(len(nodes), "node"))
 				return nil
 			}
 			for _, n := range nodes[stay:] { // all at once, so that none gives its shards to another one that goes
-				if _, err := node.ask("TROUPE", "DRAIN", n.ID); err != nil {
+				if _, err := node.call("TROUPE", "DRAIN", n.ID); err != nil {
 					return err
 				}
 			}

@@ -19,27 +19,27 @@ import (
 )
 
 // page is how a status is shown to people.
-type page struct {
-	node   *remote   // that is asked for figures, nil: none is
-	out    io.Writer // where it will be seen
+type statusView struct {
+	node   *nodeClient // that is asked for figures, nil: none is
+	out    io.Writer   // where it will be seen
 	style  terminal.Style
 	target suggest.Target // The node that suggested commands connect to.
 	shards bool           // each of them, and the catalog
 }
 
 // show writes a status: first what it comes to, then the nodes and what moves.
-func (p *page) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
+func (p *statusView) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
 	var nodes []figures.Node
 	var err error
 	if p.node != nil {
 		nodes, err = fetchStats(p.node, now)
 	}
-	p.verdict(w, st, nodes, now)
+	p.printHealth(w, st, nodes, now)
 	if err != nil {
 		fmt.Fprintf(w, "The memory, disks and clients of the nodes were not checked: %v\n", err)
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	p.nodes(t, st, now)
+	p.printNodes(t, st, now)
 	showMoves(t, st)
 	showFailovers(t, st, now)
 	if p.shards {
@@ -62,26 +62,26 @@ func showCatalog(w io.Writer, st *session.ClusterStatus) {
 		leader = nameOf(st, st.Leader)
 	}
 	fmt.Fprintf(w, "\nCluster %s (%s), epoch %d, catalog led by %s; voters: %s\n",
-		st.Name, short(st.ID), st.Epoch, leader, strings.Join(voters, ", "))
+		st.Name, shortID(st.ID), st.Epoch, leader, strings.Join(voters, ", "))
 }
 
 // nodes has the state last, so that its colour does not count as width.
-func (p *page) nodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
+func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	zones := slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Zone != "" })
 	zone := func(text string) string {
 		if !zones {
 			return ""
 		}
-		return "\t" + dash(text)
+		return "\t" + orDash(text)
 	}
 	replicas := func(text string) string {
 		if st.ReplicationFactor < 2 {
 			return ""
 		}
-		return "\t" + dash(text)
+		return "\t" + orDash(text)
 	}
 	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zone("ZONE"), replicas("COPIES AT"))
-	for _, n := range inOrder(st.Nodes) {
+	for _, n := range sortedNodes(st.Nodes) {
 		state := nodeState(n, now)
 		if n.State == directory.Down.String() || n.State == session.Unreachable {
 			state = p.style.Bad(state)
@@ -98,7 +98,7 @@ func (p *page) nodes(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		if n.Number == st.Self && len(st.Nodes) > 1 {
 			state += ", answers"
 		}
-		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zone(n.Zone), n.Shards, count(n.Keys), replicas(replicaList(st, n)), state)
+		fmt.Fprintf(w, "%s\t%s%s\t%d\t%s%s\t%s\n", nodeName(n), nodeAddress(n), zone(n.Zone), n.Shards, formatCount(n.Keys), replicas(replicaList(st, n)), state)
 	}
 }
 
@@ -122,12 +122,12 @@ func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 }
 
 // recently is how long a takeover is shown.
-const recently = 24 * time.Hour
+const failoverDisplayPeriod = 24 * time.Hour
 
 func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	lines := 0
 	for _, t := range st.Failovers {
-		if now.Sub(time.UnixMilli(t.At)) > recently {
+		if now.Sub(time.UnixMilli(t.At)) > failoverDisplayPeriod {
 			continue
 		}
 		if lines++; lines == 1 {
@@ -135,14 +135,14 @@ func showFailovers(w io.Writer, st *session.ClusterStatus, now time.Time) {
 		}
 		silent := ""
 		if t.UnresponsiveMillis > 0 {
-			silent = ", which had been silent for " + length(time.Duration(t.UnresponsiveMillis)*time.Millisecond)
+			silent = ", which had been silent for " + formatDuration(time.Duration(t.UnresponsiveMillis)*time.Millisecond)
 		}
-		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", ago(t.At, now), nameOf(st, t.To), plural(t.Shards, "shard"), nameOf(st, t.From), silent)
+		fmt.Fprintf(w, "%s: %s took over %s from %s%s\n", formatAgo(t.At, now), nameOf(st, t.To), plural(t.Shards, "shard"), nameOf(st, t.From), silent)
 	}
 }
 
 // inOrder has nodes by name, node-2 before node-10.
-func inOrder(nodes []session.NodeStatus) (all []*session.NodeStatus) {
+func sortedNodes(nodes []session.NodeStatus) (all []*session.NodeStatus) {
 	for i := range nodes {
 		all = append(all, &nodes[i])
 	}
@@ -158,7 +158,7 @@ func nodeState(n *session.NodeStatus, now time.Time) string {
 	if n.State == directory.Up.String() || n.Since == 0 {
 		return n.State
 	}
-	state := n.State + " for " + length(now.Sub(time.UnixMilli(n.Since)))
+	state := n.State + " for " + formatDuration(now.Sub(time.UnixMilli(n.Since)))
 	if n.State == directory.Down.String() && n.OnDisk && n.Shards > 0 {
 		state += ", keys on its disk"
 	}
@@ -173,12 +173,12 @@ func showMoves(w io.Writer, st *session.ClusterStatus) {
 	for i := range st.Moves {
 		m := &st.Moves[i]
 		fmt.Fprintf(w, "shard %d\t%s\t%s\t%s\t%s\t%s\n", m.Shard, nameOf(st, m.From), nameOf(st, m.To),
-			bar(m), percent(m), count(m.KeysLeft))
+			moveBar(m), movePercent(m), formatCount(m.KeysLeft))
 	}
 }
 
 // share returns how much of a move is done, from 0 to 1.
-func share(m *session.MoveStatus) (done float64, known bool) {
+func moveFraction(m *session.MoveStatus) (done float64, known bool) {
 	switch {
 	case m.KeysLeft >= 0 && m.KeysSent+m.KeysLeft > 0:
 		return float64(m.KeysSent) / float64(m.KeysSent+m.KeysLeft), true
@@ -188,36 +188,36 @@ func share(m *session.MoveStatus) (done float64, known bool) {
 	return 0, false
 }
 
-func percent(m *session.MoveStatus) string {
-	if done, known := share(m); known {
+func movePercent(m *session.MoveStatus) string {
+	if done, known := moveFraction(m); known {
 		return fmt.Sprintf("%.0f%%", 100*done)
 	}
 	return "?"
 }
 
-func bar(m *session.MoveStatus) string {
+func moveBar(m *session.MoveStatus) string {
 	const width = 12
-	done, _ := share(m)
+	done, _ := moveFraction(m)
 	n := int(done * width)
 	return "[" + strings.Repeat("#", n) + strings.Repeat("-", width-n) + "]"
 }
 
 // shardsApart is up to how many shards each has a line of its own. Beyond that,
 // neighbours share one where there is nothing to tell them apart.
-const shardsApart = 32
+const maxUngroupedShards = 32
 
 func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 	replicas := func(text string) string {
 		if st.ReplicationFactor < 2 {
 			return ""
 		}
-		return "\t" + dash(text)
+		return "\t" + orDash(text)
 	}
 	fmt.Fprintf(w, "\nSHARD\tSLOTS\tNODE%s\tEPOCH\tKEYS\tSTATE\n", replicas("COPIES AT"))
 	for i := 0; i < len(st.Shards); {
 		first, last := &st.Shards[i], &st.Shards[i]
 		keys, epoch := first.Keys, first.Epoch
-		for i++; len(st.Shards) > shardsApart && i < len(st.Shards) && alike(first, &st.Shards[i]); i++ {
+		for i++; len(st.Shards) > maxUngroupedShards && i < len(st.Shards) && sameShardState(first, &st.Shards[i]); i++ {
 			last = &st.Shards[i]
 			epoch = max(epoch, last.Epoch)
 			if keys += last.Keys; last.Keys < 0 {
@@ -229,11 +229,11 @@ func showShards(w io.Writer, st *session.ClusterStatus, now time.Time) {
 			shards += "-" + strconv.Itoa(last.Shard)
 		}
 		fmt.Fprintf(w, "%s\t%d-%d\t%s%s\t%d\t%s\t%s\n", shards, first.FirstSlot, last.LastSlot, nameOf(st, first.Primary),
-			replicas(shardReplicas(st, first)), epoch, count(keys), shardState(st, first, now))
+			replicas(shardReplicas(st, first)), epoch, formatCount(keys), shardState(st, first, now))
 	}
 }
 
-func alike(a, b *session.ShardStatus) bool {
+func sameShardState(a, b *session.ShardStatus) bool {
 	return a.Primary == b.Primary && a.Up == b.Up && a.UnderReplicated == b.UnderReplicated && a.To == 0 && b.To == 0 && a.LostAt == b.LostAt && (a.Keys < 0) == (b.Keys < 0)
 }
 
@@ -246,9 +246,9 @@ func shardReplicas(st *session.ClusterStatus, s *session.ShardStatus) string {
 	case !s.UnderReplicated:
 		return replicaList(st, n)
 	}
-	coming := *n
-	coming.InSync, coming.Syncing = nil, slices.Concat(n.InSync, n.Syncing)
-	return replicaList(st, &coming)
+	syncing := *n
+	syncing.InSync, syncing.Syncing = nil, slices.Concat(n.InSync, n.Syncing)
+	return replicaList(st, &syncing)
 }
 
 func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time) string {
@@ -264,9 +264,9 @@ func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time
 	}
 	switch {
 	case s.LostAt != 0 && s.LostKeys == 0:
-		state += ", lost data " + ago(s.LostAt, now)
+		state += ", lost data " + formatAgo(s.LostAt, now)
 	case s.LostAt != 0:
-		state += fmt.Sprintf(", lost about %s keys %s", count(s.LostKeys), ago(s.LostAt, now))
+		state += fmt.Sprintf(", lost about %s keys %s", formatCount(s.LostKeys), formatAgo(s.LostAt, now))
 	}
 	return state
 }
@@ -294,9 +294,9 @@ func nodeAddress(n *session.NodeStatus) string {
 }
 
 // short is the beginning of an identity, enough to name it by.
-func short(id string) string { return id[:min(len(id), 8)] }
+func shortID(id string) string { return id[:min(len(id), 8)] }
 
-func dash(s string) string {
+func orDash(s string) string {
 	if s == "" {
 		return "-"
 	}
@@ -304,7 +304,7 @@ func dash(s string) string {
 }
 
 // count writes a number, with spaces between thousands.
-func count(n int64) string {
+func formatCount(n int64) string {
 	if n < 0 {
 		return "-"
 	}
@@ -315,16 +315,16 @@ func count(n int64) string {
 	return digits
 }
 
-func ago(at int64, now time.Time) string {
+func formatAgo(at int64, now time.Time) string {
 	if at == 0 {
 		return "-"
 	}
-	return length(now.Sub(time.UnixMilli(at))) + " ago"
+	return formatDuration(now.Sub(time.UnixMilli(at))) + " ago"
 }
 
 // length writes a duration in its largest unit. The clocks of two machines may
 // disagree, so one below zero is none.
-func length(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	d = max(d, 0)
 	switch {
 	case d < 10*time.Second:

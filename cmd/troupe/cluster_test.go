@@ -77,7 +77,7 @@ SHARD  SLOTS        NODE    EPOCH  KEYS       STATE
 func TestStatusTable(t *testing.T) {
 	for shards, want := range map[bool]string{false: statusOfThree, true: statusOfThree + shardsOfThree} {
 		var out strings.Builder
-		p := page{shards: shards}
+		p := statusView{shards: shards}
 		st := threeNodes()
 		slices.Reverse(st.Nodes) // shown by their names, whatever their order
 		if err := p.show(&out, st, time.UnixMilli(testTime)); err != nil {
@@ -94,7 +94,7 @@ func TestStatusOfKept(t *testing.T) {
 	st := threeNodes()
 	st.Nodes[2].OnDisk = true
 	var out strings.Builder
-	if err := (&page{}).show(&out, st, time.UnixMilli(testTime)); err != nil {
+	if err := (&statusView{}).show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"Start it again: its keys are on its disk", "down for 60 min, keys on its disk\n"} {
@@ -114,7 +114,7 @@ func TestStatusOfCopies(t *testing.T) {
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9}, {From: 3, To: 1, At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
 	}
 	var out strings.Builder
-	if err := (&page{shards: true}).show(&out, st, time.UnixMilli(testTime)); err != nil {
+	if err := (&statusView{shards: true}).show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
@@ -152,7 +152,7 @@ func TestVerdict(t *testing.T) {
 		st := threeNodes()
 		change(st)
 		var out strings.Builder
-		new(page).verdict(&out, st, nil, time.UnixMilli(testTime))
+		new(statusView).printHealth(&out, st, nil, time.UnixMilli(testTime))
 		if got := out.String(); !strings.HasPrefix(got, want) || allServed(st) != strings.Contains(want, "well") {
 			t.Errorf("%+v, want %s", got, want)
 		}
@@ -166,7 +166,7 @@ func TestManyShardsShareLines(t *testing.T) {
 	}
 	st.Shards[7].LostAt = testTime - 1000
 	var out strings.Builder
-	p := page{shards: true}
+	p := statusView{shards: true}
 	if err := p.show(&out, st, time.UnixMilli(testTime)); err != nil {
 		t.Fatal(err)
 	}
@@ -278,7 +278,7 @@ func TestClusterCommands(t *testing.T) {
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
 	} {
 		out, err := command(context.Background(), append(strings.Fields("cluster "+c.words), "--port", port)...)
-		if c.words == "status" && errors.Is(err, unserved) {
+		if c.words == "status" && errors.Is(err, exitUnavailable) {
 			err = nil // a node is down
 		}
 		if err != nil || !strings.Contains(out, c.want) {
@@ -290,7 +290,7 @@ func TestClusterCommands(t *testing.T) {
 	}
 	out, err := command(context.Background(), "cluster", "status", "--json", "--port", port)
 	st := &session.ClusterStatus{}
-	if !errors.Is(err, unserved) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" || len(st.Shards) != 4 {
+	if !errors.Is(err, exitUnavailable) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" || len(st.Shards) != 4 {
 		t.Errorf("--json: %v\n%s", err, out)
 	}
 }
@@ -382,14 +382,14 @@ func TestDrainThatFails(t *testing.T) {
 
 func TestFigures(t *testing.T) {
 	for n, want := range map[int64]string{-1: "-", 0: "0", 999: "999", 1000: "1 000", 1234567: "1 234 567"} {
-		if got := count(n); got != want {
+		if got := formatCount(n); got != want {
 			t.Errorf("count(%d) = %s", n, got)
 		}
 	}
 	for d, want := range map[time.Duration]string{
 		-time.Second: "0.0 s", 1500 * time.Millisecond: "1.5 s", time.Minute: "60 s", time.Hour: "60 min", 47 * time.Hour: "47 h", 240 * time.Hour: "10 days",
 	} {
-		if got := length(d); got != want {
+		if got := formatDuration(d); got != want {
 			t.Errorf("length(%v) = %s", d, got)
 		}
 	}
@@ -397,7 +397,7 @@ func TestFigures(t *testing.T) {
 		{KeysLeft: -1, BytesLeft: -1}: "?", {KeysSent: 1, KeysLeft: 3}: "25%", {KeysLeft: -1, Bytes: 1, BytesLeft: 1}: "50%",
 		{}: "?", {KeysSent: 5}: "100%",
 	} {
-		if got := percent(m); got != want {
+		if got := movePercent(m); got != want {
 			t.Errorf("%+v: %s, want %s", m, got, want)
 		}
 	}

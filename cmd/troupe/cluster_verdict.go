@@ -17,17 +17,19 @@ type exitCode int
 func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
 // unserved is the exit code of `status` where some keys are not served.
-const unserved exitCode = 2
+const exitUnavailable exitCode = 2
 
 // allServed tells whether all keys are served.
-func allServed(st *session.ClusterStatus) bool { return st.Quorum && served(st) == len(st.Shards) }
+func allServed(st *session.ClusterStatus) bool {
+	return st.Quorum && servedShards(st) == len(st.Shards)
+}
 
 // lately is for how many seconds figures are asked for.
-const lately = 4
+const statsWindowSeconds = 4
 
 // figuresOf returns what the nodes have done lately. more are further words of TROUPE FIGURES.
-func fetchStats(node *remote, now time.Time, more ...string) (nodes []figures.Node, err error) {
-	text, err := node.ask(append([]string{"TROUPE", "FIGURES", "1", fmt.Sprint(now.Unix() - lately)}, more...)...)
+func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []figures.Node, err error) {
+	text, err := node.call(append([]string{"TROUPE", "FIGURES", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +40,7 @@ func fetchStats(node *remote, now time.Time, more ...string) (nodes []figures.No
 }
 
 // verdict writes how the cluster is, in the words of its page and its alerts.
-func (p *page) verdict(w io.Writer, st *session.ClusterStatus, nodes []figures.Node, now time.Time) {
+func (p *statusView) printHealth(w io.Writer, st *session.ClusterStatus, nodes []figures.Node, now time.Time) {
 	for _, f := range health.Evaluate(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target}) {
 		switch f.Level {
 		case health.Critical:
@@ -53,7 +55,7 @@ func (p *page) verdict(w io.Writer, st *session.ClusterStatus, nodes []figures.N
 		if f.Action != "" {
 			f.Detail += fmt.Sprintf("\n%s: `%s`.", f.ActionLabel, f.Command)
 		}
-		fmt.Fprintf(w, "%s\n%s\n", f.Summary, lines(f.Detail, p.out))
+		fmt.Fprintf(w, "%s\n%s\n", f.Summary, wrapForTerminal(f.Detail, p.out))
 	}
 }
 

@@ -23,7 +23,7 @@ import (
 // command line overrules the environment, and that overrules the file.
 
 // fromFile is the annotation of flags whose value is from the file. It has the file's name and the line.
-const fromFile = "troupe_from_file"
+const fromFileAnnotation = "troupe_from_file"
 
 // unsafeToIgnore has the directives that stop the start, with what to do instead.
 var unsafeToIgnore = map[string]string{
@@ -39,7 +39,7 @@ var multiArgDirectives = []string{
 }
 
 // secrets are the flags whose value can be in a file of its own, which the flag NAME-file names.
-var secrets = []string{"requirepass", "masterauth", "alert-webhook"}
+var secretFlags = []string{"requirepass", "masterauth", "alert-webhook"}
 
 // addOtherSettings adds a hidden flag for each setting that has none yet, and the flags for secrets.
 func addOtherSettings(f *pflag.FlagSet, cfg *gateway.Config) {
@@ -58,14 +58,14 @@ func addOtherSettings(f *pflag.FlagSet, cfg *gateway.Config) {
 		}
 	}
 	addForeignFlags(f)
-	for _, name := range secrets {
+	for _, name := range secretFlags {
 		f.String(name+"-file", "", "`file` that has the value of --"+name)
-		under(f, "Secrets", name+"-file")
+		setSection(f, "Secrets", name+"-file")
 	}
 }
 
 // atMostAFile checks the words of a node. One that does not look like a file is a mistyped command.
-func atMostAFile(cmd *cobra.Command, args []string) error {
+func optionalConfigFile(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
 		if info, err := os.Stat(args[0]); strings.ContainsAny(args[0], "./") || err == nil && !info.IsDir() {
 			return nil
@@ -122,24 +122,24 @@ func setDirective(flags *pflag.FlagSet, d *conf.Directive) error {
 		value = fmt.Sprint(bool(on))
 	}
 	if err := flags.Set(f.Name, value); err != nil {
-		return errors.New(wanted(f, errors.Unwrap(err)))
+		return errors.New(expectedValue(f, errors.Unwrap(err)))
 	}
-	return flags.SetAnnotation(f.Name, fromFile, []string{d.Location()})
+	return flags.SetAnnotation(f.Name, fromFileAnnotation, []string{d.Location()})
 }
 
-func inFile(f *pflag.Flag) bool { return len(f.Annotations[fromFile]) > 0 }
+func inFile(f *pflag.Flag) bool { return len(f.Annotations[fromFileAnnotation]) > 0 }
 
 // origin names a flag as it was given: with its line of the file, or with dashes.
-func origin(f *pflag.Flag) string {
+func flagOrigin(f *pflag.Flag) string {
 	if inFile(f) {
-		return f.Annotations[fromFile][0] + ": " + f.Name
+		return f.Annotations[fromFileAnnotation][0] + ": " + f.Name
 	}
 	return "--" + f.Name
 }
 
 // readSecrets sets flags from the files that are named for them. A line break at the end is not part of a secret.
 func readSecrets(flags *pflag.FlagSet, cfg *gateway.Config) error {
-	for _, name := range secrets {
+	for _, name := range secretFlags {
 		f, file := flags.Lookup(name), flags.Lookup(name+"-file")
 		if file.Value.String() == "" {
 			continue
@@ -164,10 +164,10 @@ func readSecrets(flags *pflag.FlagSet, cfg *gateway.Config) error {
 }
 
 // withoutEffect returns a line for each setting that was given and that nothing obeys.
-func withoutEffect(flags *pflag.FlagSet, cfg *gateway.Config) (notes []string) {
+func ignoredSettings(flags *pflag.FlagSet, cfg *gateway.Config) (notes []string) {
 	for _, s := range settings.All() {
 		if f := flags.Lookup(s.Name); f.Changed && s.NoEffectReason != "" {
-			notes = append(notes, origin(f)+" has no effect: "+s.NoEffectReason)
+			notes = append(notes, flagOrigin(f)+" has no effect: "+s.NoEffectReason)
 		}
 		if s.Fixed {
 			delete(cfg.Settings, s.Name)
@@ -177,14 +177,14 @@ func withoutEffect(flags *pflag.FlagSet, cfg *gateway.Config) (notes []string) {
 }
 
 // overruled returns a line for each setting that was given and for which the cluster has another value.
-func overruled(flags *pflag.FlagSet, g *gateway.Gateway) (notes []string) {
+func overriddenSettings(flags *pflag.FlagSet, g *gateway.Gateway) (notes []string) {
 	for _, c := range g.Server.Config.Changes() {
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "copies" { // the node tells of that one itself
-			notes = append(notes, origin(f)+" has no effect: the cluster has another value, which CONFIG SET changes")
+			notes = append(notes, flagOrigin(f)+" has no effect: the cluster has another value, which CONFIG SET changes")
 		}
 	}
 	if f, shards := flags.Lookup("shards"), len(g.Node.Env.Shards); f.Changed && f.Value.String() != strconv.Itoa(shards) {
-		notes = append(notes, fmt.Sprintf("%s has no effect: the cluster was created with %d shards", origin(f), shards))
+		notes = append(notes, fmt.Sprintf("%s has no effect: the cluster was created with %d shards", flagOrigin(f), shards))
 	}
 	return notes
 }

@@ -15,7 +15,7 @@ import (
 // confirmation is the question before what destroys data, and the flag that answers it.
 type confirmation struct{ yes bool }
 
-func (q *confirmation) add(c *cobra.Command) {
+func (q *confirmation) addFlag(c *cobra.Command) {
 	c.Flags().BoolVar(&q.yes, "yes", false, "do it without a question, for scripts")
 }
 
@@ -23,16 +23,16 @@ var errNotConfirmed = errors.New("nothing was done")
 
 // ask says what will be lost and returns nil if the user wants that: with --yes, or by
 // typing yes at a terminal.
-func (q *confirmation) ask(c *cobra.Command, warning string) error {
+func (q *confirmation) confirm(c *cobra.Command, warning string) error {
 	if q.yes {
 		return nil
 	}
 	in := c.InOrStdin()
-	if f, ok := in.(*os.File); !ok || !terminal.Is(f) {
+	if f, ok := in.(*os.File); !ok || !terminal.IsTerminal(f) {
 		return fmt.Errorf("%s\nGive --yes if that is meant", warning)
 	}
 	out := c.OutOrStdout()
-	fmt.Fprintf(out, "%s\nType yes to go on: ", lines(warning, out))
+	fmt.Fprintf(out, "%s\nType yes to go on: ", wrapForTerminal(warning, out))
 	return readYes(in)
 }
 

@@ -19,13 +19,13 @@ const (
 	// daemonFlag marks the process that daemonize has started.
 	daemonFlag = "daemon-child"
 	// serving is the line by which that process tells that it has started.
-	serving = "\x00\n"
+	readySignal = "\x00\n"
 	// daemonPatience is how long it is waited for. A node may wait for others that are started only after it.
 	daemonStartTimeout = 10 * time.Second
 )
 
 // whyForeground returns why the process must not end while the node runs, "" if it may.
-func whyForeground() string {
+func foregroundReason() string {
 	switch {
 	case os.Getenv("NOTIFY_SOCKET") != "":
 		return "systemd watches this process"
@@ -53,11 +53,11 @@ func daemonize(out io.Writer) error {
 	if err := cmp.Or(child.Start(), w.Close(), r.SetReadDeadline(time.Now().Add(daemonStartTimeout))); err != nil {
 		return fmt.Errorf("--daemonize: %w", err)
 	}
-	for said := bufio.NewReader(r); ; {
-		line, err := said.ReadString('\n')
-		fmt.Fprint(out, strings.TrimSuffix(line, serving))
+	for output := bufio.NewReader(r); ; {
+		line, err := output.ReadString('\n')
+		fmt.Fprint(out, strings.TrimSuffix(line, readySignal))
 		switch {
-		case line == serving:
+		case line == readySignal:
 			return nil
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			fmt.Fprintf(out, "The node goes on starting in the background, as process %d.\n", child.Process.Pid)

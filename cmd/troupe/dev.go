@@ -26,7 +26,7 @@ var devFlags = []string{"port", "gossip-port", "actor-port", "stream-port", "joi
 
 // devCommand is `troupe dev`: all nodes of a cluster as children of one process.
 func devCommand() *cobra.Command {
-	var nodes, port, slots int
+	var nodes, port, clusterModePort int
 	var dir string
 	node := nodeCommand()
 	cmd := &cobra.Command{
@@ -48,9 +48,9 @@ func devCommand() *cobra.Command {
 				dir = made
 			}
 			if !c.Flags().Changed("slots-port") {
-				slots = gateway.DerivedPort("slots-port", port)
+				clusterModePort = gateway.DerivedPort("slots-port", port)
 			}
-			d, err := newDev(c, node.Flags(), nodes, port, slots, dir)
+			d, err := newDevCluster(c, node.Flags(), nodes, port, clusterModePort, dir)
 			if err != nil {
 				return err
 			}
@@ -61,13 +61,13 @@ func devCommand() *cobra.Command {
 	f.SortFlags = false
 	f.IntVar(&nodes, "nodes", 3, "how many nodes")
 	f.IntVar(&port, "port", 6379, "`port` of the first node; the others take the ports after it")
-	f.IntVar(&slots, "slots-port", 0, "`port` of the first node for clients that are made for a Redis Cluster; the others take the ports "+
+	f.IntVar(&clusterModePort, "slots-port", 0, "`port` of the first node for clients that are made for a Redis Cluster; the others take the ports "+
 		"after it; the default is --port + 1200; 0: any free ones")
 	f.StringVar(&dir, "dir", "", "`folder` for what the nodes keep; none: a temporary one that goes with them")
-	under(f, "Clients", "port", "slots-port")
-	under(f, "Cluster", "nodes", "dir")
+	setSection(f, "Clients", "port", "slots-port")
+	setSection(f, "Cluster", "nodes", "dir")
 	node.Flags().VisitAll(func(flag *pflag.Flag) {
-		if f.Lookup(flag.Name) == nil && !isDevFlag(flag.Name) && !locksDevOut(flag) {
+		if f.Lookup(flag.Name) == nil && !isDevFlag(flag.Name) && !blocksDevAccess(flag) {
 			f.AddFlag(flag)
 		}
 	})
@@ -81,7 +81,7 @@ const (
 )
 
 // locksDevOut tells whether a node's flag could keep `troupe dev` from watching its nodes, which it does as the default user and without TLS.
-func locksDevOut(f *pflag.Flag) bool {
+func blocksDevAccess(f *pflag.Flag) bool {
 	return slices.Contains([]string{"user", "aclfile", "tls-dir", "tls-port", "unixsocket"}, f.Name)
 }
 
@@ -95,25 +95,25 @@ func isDevFlag(name string) bool {
 }
 
 // newDev prepares the children. node is what a node can be told.
-func newDev(c *cobra.Command, node *pflag.FlagSet, nodes, port, slots int, dir string) (*dev, error) {
+func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterModePort int, dir string) (*devCluster, error) {
 	if err := checkPorts("port", port, nodes); err != nil {
 		return nil, err
 	}
-	if slots != 0 {
-		if err := checkPorts("slots-port", slots, nodes); err != nil {
+	if clusterModePort != 0 {
+		if err := checkPorts("slots-port", clusterModePort, nodes); err != nil {
 			return nil, err
 		}
 	}
-	inner, err := freePorts(4 * nodes) // three for each node to reach the others, and --slots-port if it is not given
+	internalPorts, err := freePorts(4 * nodes) // three for each node to reach the others, and --slots-port if it is not given
 	if err != nil {
 		return nil, err
 	}
-	slotsPort := func(i int) int {
-		if slots == 0 {
-			free, _ := strconv.Atoi(inner[3*nodes+i])
+	clusterModePortOf := func(i int) int {
+		if clusterModePort == 0 {
+			free, _ := strconv.Atoi(internalPorts[3*nodes+i])
 			return free
 		}
-		return slots + i
+		return clusterModePort + i
 	}
 	program, err := os.Executable()
 	if err != nil {
@@ -124,16 +124,16 @@ func newDev(c *cobra.Command, node *pflag.FlagSet, nodes, port, slots int, dir s
 		switch {
 		case !f.Changed || isDevFlag(f.Name):
 		case isSecretFlag(f.Name): // not among the arguments, which all users of the machine can see
-			secretEnv = append(secretEnv, variable(f.Name)+"="+f.Value.String())
+			secretEnv = append(secretEnv, envName(f.Name)+"="+f.Value.String())
 		default:
 			all = append(all, "--"+f.Name+"="+f.Value.String())
 		}
 	})
 	var join []string
 	for i := range nodes {
-		join = append(join, "127.0.0.1:"+inner[3*i])
+		join = append(join, "127.0.0.1:"+internalPorts[3*i])
 	}
-	d := &dev{out: c.OutOrStdout()}
+	d := &devCluster{out: c.OutOrStdout()}
 	if f := node.Lookup(passwordFlag); f != nil {
 		d.pass = f.Value.String()
 	}
@@ -141,8 +141,8 @@ func newDev(c *cobra.Command, node *pflag.FlagSet, nodes, port, slots int, dir s
 		name := "node-" + strconv.Itoa(i+1)
 		args := []string{"node"}
 		for j, value := range []string{
-			strconv.Itoa(port + i), inner[3*i], inner[3*i+1], inner[3*i+2], strings.Join(join, ","), strconv.Itoa(nodes),
-			filepath.Join(dir, name), name, strconv.Itoa(slotsPort(i)),
+			strconv.Itoa(port + i), internalPorts[3*i], internalPorts[3*i+1], internalPorts[3*i+2], strings.Join(join, ","), strconv.Itoa(nodes),
+			filepath.Join(dir, name), name, strconv.Itoa(clusterModePortOf(i)),
 		} {
 			if node.Lookup(devFlags[j]) != nil {
 				args = append(args, "--"+devFlags[j]+"="+value)
@@ -150,9 +150,9 @@ func newDev(c *cobra.Command, node *pflag.FlagSet, nodes, port, slots int, dir s
 		}
 		cmd := exec.Command(program, append(args, all...)...)
 		cmd.Args[0] = os.Args[0] // so that its hints can be typed as this program was
-		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{variable(childFlag) + "=true"})
-		apart(cmd)
-		d.children = append(d.children, &child{name: name, port: port + i, slots: slotsPort(i), cmd: cmd})
+		cmd.Env = slices.Concat(os.Environ(), secretEnv, []string{envName(childFlag) + "=true"})
+		setProcessGroup(cmd)
+		d.children = append(d.children, &child{name: name, port: port + i, clusterModePort: clusterModePortOf(i), cmd: cmd})
 	}
 	return d, nil
 }
@@ -190,7 +190,7 @@ func freePorts(count int) (ports []string, err error) {
 var errStopped = errors.New("stopped")
 
 // run starts the children and stays until they have ended.
-func (d *dev) run(ctx context.Context) error {
+func (d *devCluster) run(ctx context.Context) error {
 	defer d.stop()
 	for _, c := range d.children {
 		if err := d.start(c); err != nil {
@@ -203,6 +203,6 @@ func (d *dev) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	d.greet()
+	d.printBanner()
 	return d.supervise(ctx)
 }

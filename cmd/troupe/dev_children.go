@@ -19,46 +19,46 @@ import (
 
 // Waits of `troupe dev`.
 const (
-	readyWait = 60 * time.Second // for a node's first answer
-	joinWait  = 10 * time.Second // for the nodes to be one cluster
-	readyPoll = 100 * time.Millisecond
-	stopWait  = 15 * time.Second // for nodes that were told to stop
+	readyTimeout      = 60 * time.Second // for a node's first answer
+	joinTimeout       = 10 * time.Second // for the nodes to be one cluster
+	readyPollInterval = 100 * time.Millisecond
+	stopTimeout       = 15 * time.Second // for nodes that were told to stop
 	// hurryAfter is from when on another Ctrl-C is meant as one: some shells and
 	// tools send a signal twice.
-	hurryAfter = time.Second
+	forceStopDelay = time.Second
 )
 
 // dev is a cluster of children.
-type dev struct {
+type devCluster struct {
 	mu       sync.Mutex // of out
 	out      io.Writer
 	pass     string
 	children []*child
-	ended    chan *child
+	exited   chan *child
 }
 
 // child is one node.
 type child struct {
-	name  string
-	port  int
-	slots int // where it is a node of a Redis Cluster
-	cmd   *exec.Cmd
-	life  io.Closer     // its standard input: it ends when that does
-	done  chan struct{} // closed when the process has ended; nil: it was not started
-	err   error         // how; valid once done is closed
+	name            string
+	port            int
+	clusterModePort int // where it is a node of a Redis Cluster
+	cmd             *exec.Cmd
+	stdin           io.Closer     // its standard input: it ends when that does
+	done            chan struct{} // closed when the process has ended; nil: it was not started
+	err             error         // how; valid once done is closed
 }
 
-func (d *dev) say(format string, args ...any) {
+func (d *devCluster) printf(format string, args ...any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	fmt.Fprintf(d.out, format+"\n", args...)
 }
 
-func (d *dev) start(c *child) error {
-	if d.ended == nil {
-		d.ended = make(chan *child, len(d.children))
+func (d *devCluster) start(c *child) error {
+	if d.exited == nil {
+		d.exited = make(chan *child, len(d.children))
 	}
-	out := &prefixed{d: d, prefix: c.name + " | "}
+	out := &prefixWriter{d: d, prefix: c.name + " | "}
 	c.cmd.Stdout, c.cmd.Stderr = out, out
 	life, err := c.cmd.StdinPipe()
 	if err == nil {
@@ -67,38 +67,38 @@ func (d *dev) start(c *child) error {
 	if err != nil {
 		return fmt.Errorf("start %s: %w", c.name, err)
 	}
-	c.life = life
+	c.stdin = life
 	c.done = make(chan struct{})
 	go func() {
 		c.err = c.cmd.Wait()
 		out.flush()
 		close(c.done)
-		d.ended <- c
+		d.exited <- c
 	}()
 	return nil
 }
 
 // errOver is why a node ends with `troupe dev`: as all do, none has anybody to hand its data to.
-var errOver = errors.New("troupe dev has ended")
+var errDevExited = errors.New("troupe dev has ended")
 
 // untilOver returns a node's context that ends with `troupe dev`, in whatever way that ends: it
 // holds the other end of the node's standard input.
-func untilOver(ctx context.Context, in io.Reader) context.Context {
+func withParentLifetime(ctx context.Context, in io.Reader) context.Context {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		_, _ = io.Copy(io.Discard, in)
-		cancel(errOver)
+		cancel(errDevExited)
 	}()
 	return ctx
 }
 
 // awaitReady waits until every node answers, and for a while longer until all of
 // them are one cluster.
-func (d *dev) awaitReady(ctx context.Context) error {
+func (d *devCluster) awaitReady(ctx context.Context) error {
 	for _, c := range d.children {
-		r := &remote{host: "127.0.0.1", port: c.port, pass: d.pass}
-		err := d.await(ctx, readyWait, func() bool {
-			_, err := r.ask("PING")
+		r := &nodeClient{host: "127.0.0.1", port: c.port, pass: d.pass}
+		err := d.await(ctx, readyTimeout, func() bool {
+			_, err := r.call("PING")
 			return err == nil
 		})
 		r.close()
@@ -106,37 +106,37 @@ func (d *dev) awaitReady(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	r := &remote{host: "127.0.0.1", port: d.children[0].port, pass: d.pass}
+	r := &nodeClient{host: "127.0.0.1", port: d.children[0].port, pass: d.pass}
 	defer r.close()
-	err := d.await(ctx, joinWait, func() bool { return d.joined(r) })
-	if errors.Is(err, errLate) {
-		d.say("The nodes run, but are not one cluster yet: see `%s`.", d.target().Troupe("cluster status"))
+	err := d.await(ctx, joinTimeout, func() bool { return d.joined(r) })
+	if errors.Is(err, errWaitTimeout) {
+		d.printf("The nodes run, but are not one cluster yet: see `%s`.", d.target().Troupe("cluster status"))
 		return nil
 	}
 	return err
 }
 
-var errLate = errors.New("no answer in time")
+var errWaitTimeout = errors.New("no answer in time")
 
 // await looks again and again until ready says yes.
-func (d *dev) await(ctx context.Context, limit time.Duration, ready func() bool) error {
+func (d *devCluster) await(ctx context.Context, limit time.Duration, ready func() bool) error {
 	deadline := time.After(limit)
 	for !ready() {
 		select {
 		case <-ctx.Done():
 			return errStopped
-		case c := <-d.ended:
-			return fmt.Errorf("it takes all nodes to begin with, and %s has ended: %w", c.name, c.how())
+		case c := <-d.exited:
+			return fmt.Errorf("it takes all nodes to begin with, and %s has ended: %w", c.name, c.exitReason())
 		case <-deadline:
-			return errLate
-		case <-time.After(readyPoll):
+			return errWaitTimeout
+		case <-time.After(readyPollInterval):
 		}
 	}
 	return nil
 }
 
 // joined tells whether r knows all nodes and each shard is served.
-func (d *dev) joined(r *remote) bool {
+func (d *devCluster) joined(r *nodeClient) bool {
 	st, err := r.status()
 	if err != nil || len(st.Nodes) < len(d.children) {
 		return false
@@ -154,7 +154,7 @@ func (d *dev) joined(r *remote) bool {
 	return true
 }
 
-func (d *dev) greet() {
+func (d *devCluster) printBanner() {
 	var ports []string
 	for _, c := range d.children[1:] {
 		ports = append(ports, fmt.Sprint(c.port))
@@ -163,34 +163,34 @@ func (d *dev) greet() {
 	if len(ports) > 0 {
 		others = fmt.Sprintf("   (or %s: any node answers for any key)", strings.Join(ports, ", "))
 	}
-	d.say("\nNodes that run: %d.\n  Connect:  %s%s\n            %s\n  Watch:    %s\n  Stop:     Ctrl-C\n",
-		len(d.children), d.target().RedisCLI(), others, forClusterClients(d.children[0].slots), typed(d.target().Troupe("cluster status --watch")))
+	d.printf("\nNodes that run: %d.\n  Connect:  %s%s\n            %s\n  Watch:    %s\n  Stop:     Ctrl-C\n",
+		len(d.children), d.target().RedisCLI(), others, clusterModeHint(d.children[0].clusterModePort), withProgramName(d.target().Troupe("cluster status --watch")))
 }
 
 // target returns the node that suggested commands connect to.
-func (d *dev) target() suggest.Target {
+func (d *devCluster) target() suggest.Target {
 	return suggest.Target{Host: "127.0.0.1", Port: d.children[0].port, Password: d.pass != ""}
 }
 
 // supervise stays until the user stops the cluster or no node is left. One that
 // ends, perhaps because the user wants to see what happens then, is reported.
-func (d *dev) supervise(ctx context.Context) error {
+func (d *devCluster) supervise(ctx context.Context) error {
 	for left := len(d.children); left > 0; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case c := <-d.ended:
+		case c := <-d.exited:
 			if left--; ctx.Err() != nil {
 				return nil
 			}
-			d.say("%s has ended: %v. The others go on; to start it again:\n  %s", c.name, c.how(), c.again())
+			d.printf("%s has ended: %v. The others go on; to start it again:\n  %s", c.name, c.exitReason(), c.restartCommand())
 		}
 	}
 	return errors.New("all nodes have ended")
 }
 
 // again is the command that starts the child once more.
-func (c *child) again() string {
+func (c *child) restartCommand() string {
 	args := []string{terminal.Program()}
 	for _, arg := range c.cmd.Args[1:] {
 		args = append(args, terminal.Quote(arg))
@@ -199,7 +199,7 @@ func (c *child) again() string {
 }
 
 // how tells how a process has ended.
-func (c *child) how() error {
+func (c *child) exitReason() error {
 	if c.err == nil {
 		return errors.New("it has stopped by itself")
 	}
@@ -208,15 +208,15 @@ func (c *child) how() error {
 
 // stop tells the children to end and waits for them. Those that take too long, or
 // longer than the user likes (another Ctrl-C), are killed.
-func (d *dev) stop() {
-	over := make(chan struct{})
+func (d *devCluster) stop() {
+	stopped := make(chan struct{})
 	for _, c := range d.children {
 		if c.done != nil {
-			_ = c.life.Close() // it may have ended
+			_ = c.stdin.Close() // it may have ended
 		}
 	}
 	go func() {
-		defer close(over)
+		defer close(stopped)
 		for _, c := range d.children {
 			if c.done != nil {
 				<-c.done
@@ -224,24 +224,24 @@ func (d *dev) stop() {
 		}
 	}()
 	select {
-	case <-over:
+	case <-stopped:
 		return
-	case <-time.After(hurryAfter):
+	case <-time.After(forceStopDelay):
 	}
-	hurry := make(chan os.Signal, 1)
-	signal.Notify(hurry, os.Interrupt)
-	defer signal.Stop(hurry)
+	interrupt := make(chan os.Signal, 1)
+	signal.Notify(interrupt, os.Interrupt)
+	defer signal.Stop(interrupt)
 	select {
-	case <-over:
-	case <-time.After(stopWait):
-	case <-hurry:
+	case <-stopped:
+	case <-time.After(stopTimeout):
+	case <-interrupt:
 	}
 	d.kill()
-	<-over
+	<-stopped
 }
 
 // kill ends at once what has not ended.
-func (d *dev) kill() {
+func (d *devCluster) kill() {
 	for _, c := range d.children {
 		if c.done == nil {
 			continue
@@ -249,7 +249,7 @@ func (d *dev) kill() {
 		select {
 		case <-c.done:
 		default:
-			d.say("%s does not stop: it is killed.", c.name)
+			d.printf("%s does not stop: it is killed.", c.name)
 			_ = c.cmd.Process.Kill() // it may have ended meanwhile
 		}
 	}
@@ -260,30 +260,30 @@ const maxLine = 16 << 10
 
 // prefixed writes lines with the name of the child that they come from. Wait of
 // the child's command ends after its last Write.
-type prefixed struct {
-	d      *dev
-	prefix string
-	rest   []byte
+type prefixWriter struct {
+	d       *devCluster
+	prefix  string
+	pending []byte
 }
 
-func (p *prefixed) Write(b []byte) (int, error) {
-	p.rest = append(p.rest, b...)
+func (p *prefixWriter) Write(b []byte) (int, error) {
+	p.pending = append(p.pending, b...)
 	for {
-		i := bytes.IndexByte(p.rest, '\n')
+		i := bytes.IndexByte(p.pending, '\n')
 		if i < 0 {
-			if len(p.rest) >= maxLine {
+			if len(p.pending) >= maxLine {
 				p.flush()
 			}
 			return len(b), nil
 		}
-		p.d.say("%s%s", p.prefix, p.rest[:i])
-		p.rest = p.rest[i+1:]
+		p.d.printf("%s%s", p.prefix, p.pending[:i])
+		p.pending = p.pending[i+1:]
 	}
 }
 
-func (p *prefixed) flush() {
-	if len(p.rest) > 0 {
-		p.d.say("%s%s", p.prefix, p.rest)
-		p.rest = nil
+func (p *prefixWriter) flush() {
+	if len(p.pending) > 0 {
+		p.d.printf("%s%s", p.prefix, p.pending)
+		p.pending = nil
 	}
 }

@@ -54,9 +54,9 @@ func TestDev(t *testing.T) {
 		t.Fatalf("the greeting names no port for clients of a Redis Cluster:\n%s", out.String())
 	}
 	number, _ := strconv.Atoi(slots[1])
-	of := &remote{host: "127.0.0.1", port: number}
+	of := &nodeClient{host: "127.0.0.1", port: number}
 	defer of.close()
-	if text, err := of.ask("CLUSTER", "INFO"); err != nil || !strings.Contains(text, "cluster_state:ok") {
+	if text, err := of.call("CLUSTER", "INFO"); err != nil || !strings.Contains(text, "cluster_state:ok") {
 		t.Errorf("at that port: %q %v", text, err)
 	}
 	for i := range 2 {
@@ -65,9 +65,9 @@ func TestDev(t *testing.T) {
 			t.Errorf("node %d: %v\n%s", i+1, err, text)
 		}
 	}
-	r := &remote{host: "127.0.0.1", port: port + 1}
+	r := &nodeClient{host: "127.0.0.1", port: port + 1}
 	defer r.close()
-	info, err := r.ask("INFO", "server")
+	info, err := r.call("INFO", "server")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func TestDevTellsNodes(t *testing.T) {
 			node.Flags().String(name, "", "")
 		}
 	}
-	d, err := newDev(cmd, node.Flags(), 2, port, 0, "/d")
+	d, err := newDevCluster(cmd, node.Flags(), 2, port, 0, "/d")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +203,7 @@ func TestDevTellsNodes(t *testing.T) {
 		}
 	}
 	for _, c := range d.children {
-		if all := fmt.Sprint(c.cmd.Args, c.again()); strings.Contains(all, "a b") || !slices.Contains(c.cmd.Env, "TROUPE_REQUIREPASS=a b") {
+		if all := fmt.Sprint(c.cmd.Args, c.restartCommand()); strings.Contains(all, "a b") || !slices.Contains(c.cmd.Env, "TROUPE_REQUIREPASS=a b") {
 			t.Errorf("%s must be told the password in its environment, and nobody else: %s", c.name, all)
 		}
 	}

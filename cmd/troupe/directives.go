@@ -145,7 +145,7 @@ func addForeignFlags(f *pflag.FlagSet) {
 }
 
 // keepsLog reports whether the node logs every change to disk. value returns the value of a flag.
-func keepsLog(value func(name string) string) bool {
+func usesChangeLog(value func(name string) string) bool {
 	return value("dir") != "" && value("appendonly") == "yes" && value("witness") != "true"
 }
 
@@ -159,7 +159,7 @@ var conditionalFlags = []struct {
 	{
 		names:   []string{"cluster", "name", "zone", "gossip-port", "actor-port", "stream-port"},
 		reason:  "the node is isolated, so it is not part of a cluster",
-		applies: func(value func(string) string) bool { return value("isolated") != "true" || keepsLog(value) },
+		applies: func(value func(string) string) bool { return value("isolated") != "true" || usesChangeLog(value) },
 	},
 	{
 		names: []string{
@@ -172,7 +172,7 @@ var conditionalFlags = []struct {
 	{
 		names:   []string{"appendfsync", "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size"},
 		reason:  "appendonly is no",
-		applies: keepsLog,
+		applies: usesChangeLog,
 	},
 	{
 		names:   []string{"appendonly", "save", "dbfilename"},
@@ -204,7 +204,7 @@ func ineffectiveFlags(flags *pflag.FlagSet) (notes []string) {
 	report := func(names []string, reason string) {
 		for _, name := range names {
 			if f := flags.Lookup(name); f.Changed {
-				notes = append(notes, fmt.Sprintf("%s has no effect: %s", origin(f), reason))
+				notes = append(notes, fmt.Sprintf("%s has no effect: %s", flagOrigin(f), reason))
 			}
 		}
 	}

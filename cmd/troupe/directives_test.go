@@ -28,7 +28,7 @@ func TestIneffectiveOptionsAreReported(t *testing.T) {
 	for _, name := range []string{"zone", "unixsocketperm", "tls-auth-clients", "lookahead"} {
 		out.await(t, "--"+name+" has no effect")
 	}
-	answers(t, remote{host: "127.0.0.1", port: port}, "CONFIG SET list-compress-depth 2", "OK")
+	answers(t, nodeClient{host: "127.0.0.1", port: port}, "CONFIG SET list-compress-depth 2", "OK")
 	out.await(t, "list-compress-depth")
 }
 

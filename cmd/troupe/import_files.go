@@ -23,7 +23,7 @@ import (
 const uploadChunk = 256 << 10
 
 // fromFiles replaces the cluster's keys by those of files. confirm is asked once these are known to be there.
-func (m *importing) fromFiles(paths []string, confirm func() error) error {
+func (m *importRun) fromFiles(paths []string, confirm func() error) error {
 	files, err := listFiles(paths)
 	if err != nil {
 		return err
@@ -50,19 +50,19 @@ func (m *importing) fromFiles(paths []string, confirm func() error) error {
 	if err != nil {
 		return err
 	}
-	m.saySkipped(&st)
-	what := count(st.Keys) + " keys"
+	m.printWarnings(&st)
+	what := formatCount(st.Keys) + " keys"
 	if st.Applied > 0 {
-		what += " and " + count(st.Applied) + " commands"
+		what += " and " + formatCount(st.Applied) + " commands"
 	}
-	m.say("%s", strings.TrimSpace(fmt.Sprintf("Imported %s in %.1f s. %s", what, time.Since(m.began).Seconds(), st.Note)))
+	m.printf("%s", strings.TrimSpace(fmt.Sprintf("Imported %s in %.1f s. %s", what, time.Since(m.began).Seconds(), st.Note)))
 	return nil
 }
 
 // upload sends the node so many bytes of files, and returns when the cluster has their keys.
-func (m *importing) upload(in io.Reader, size int64) (st importer.Status, err error) {
-	defer m.erase()
-	if st, err = m.ask("FILES"); err != nil {
+func (m *importRun) upload(in io.Reader, size int64) (st importer.Status, err error) {
+	defer m.clearProgress()
+	if st, err = m.call("FILES"); err != nil {
 		return st, err
 	}
 	m.began = time.Now()
@@ -70,14 +70,14 @@ func (m *importing) upload(in io.Reader, size int64) (st importer.Status, err er
 	for sent := int64(0); ; {
 		n, err := in.Read(chunk)
 		if err = cmp.Or(context.Cause(m.ctx), err); err != nil && err != io.EOF {
-			_, stuck := m.ask("STOP")
-			return st, errors.Join(fmt.Errorf("the import was stopped: %w", err), stuck)
+			_, stopErr := m.call("STOP")
+			return st, errors.Join(fmt.Errorf("the import was stopped: %w", err), stopErr)
 		}
-		if st, err = m.ask("DATA", string(chunk[:n])); err != nil || st.Phase == importer.Done {
+		if st, err = m.call("DATA", string(chunk[:n])); err != nil || st.Phase == importer.Done {
 			return st, err
 		}
 		if sent += int64(n); n == 0 {
-			m.progress(fmt.Sprintf("Loaded %s keys and %s commands.", count(st.Keys), count(st.Applied)))
+			m.progress(fmt.Sprintf("Loaded %s keys and %s commands.", formatCount(st.Keys), formatCount(st.Applied)))
 			continue
 		}
 		m.progress(fmt.Sprintf("Sent and verified %d %%.%s", 100*sent/max(size, sent), timeLeft(m.began, sent, size)))

@@ -19,9 +19,9 @@ func main() {
 	// A reader of the output that has gone, such as tee after Ctrl-C, must not end a node
 	// that is handing its data over.
 	signal.Ignore(syscall.SIGPIPE)
-	ctx, stop := signal.NotifyContext(context.Background(), endSignals()...)
+	ctx, stop := signal.NotifyContext(context.Background(), shutdownSignals()...)
 	defer stop()
-	cmd := root()
+	cmd := rootCommand()
 	cmd.SetOut(terminal.NewScreen(os.Stdout))
 	cmd.SetErr(terminal.NewScreen(os.Stderr))
 	if err := cmd.ExecuteContext(ctx); err != nil {
@@ -31,7 +31,7 @@ func main() {
 		}
 		if !errors.Is(err, context.Canceled) {
 			out := cmd.ErrOrStderr()
-			fmt.Fprint(out, lines(explain(err), out))
+			fmt.Fprint(out, wrapForTerminal(formatError(err), out))
 		}
 		os.Exit(1)
 	}
@@ -39,7 +39,7 @@ func main() {
 
 // endSignals are those that tell a program to end. A terminal that is closed is one, unless
 // the program is to outlive it (nohup).
-func endSignals() []os.Signal {
+func shutdownSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGTERM, os.Interrupt}
 	if !signal.Ignored(syscall.SIGHUP) {
 		signals = append(signals, syscall.SIGHUP)
@@ -48,13 +48,13 @@ func endSignals() []os.Signal {
 }
 
 // root is `troupe`, which does what `troupe node` does.
-func root() *cobra.Command {
+func rootCommand() *cobra.Command {
 	node := nodeCommand()
 	cmd := &cobra.Command{
 		Use:           "troupe",
 		Short:         "A Redis made of actors",
 		Version:       version.Line(),
-		Args:          atMostAFile,
+		Args:          optionalConfigFile,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE:          node.RunE,
@@ -75,7 +75,7 @@ func root() *cobra.Command {
 	cmd.SetUsageFunc(showUsage)
 	cmd.SetHelpFunc(showHelp)
 	cmd.SetHelpCommand(helpCommand())
-	explainMisuse(cmd)
+	installUsageErrors(cmd)
 	completeSuggestions(cmd)
 	return cmd
 }

@@ -22,10 +22,10 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	os.Setenv(variable("save"), noSave) // for all nodes of these tests, also those in other processes
+	os.Setenv(envName("save"), noSave) // for all nodes of these tests, also those in other processes
 	// The ports that are derived from a random client port may belong to another test.
-	os.Setenv(variable("slots-port"), "0")
-	os.Setenv(variable("console-port"), "0")
+	os.Setenv(envName("slots-port"), "0")
+	os.Setenv(envName("console-port"), "0")
 	home, err := useTemporaryHome()
 	if err != nil {
 		panic(err)
@@ -85,7 +85,7 @@ func command(ctx context.Context, args ...string) (string, error) {
 }
 
 func commandTo(ctx context.Context, out *buffer, args ...string) error {
-	cmd := root()
+	cmd := rootCommand()
 	cmd.SetArgs(args)
 	cmd.SetOut(out)
 	cmd.SetErr(out)

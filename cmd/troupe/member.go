@@ -43,19 +43,19 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&m.Witness, "witness", false, "keep no keys, and vote\nwith a witness on any third machine either of two nodes may die, and the "+
 		"other one serves all keys; it takes about 15 MB, and forwards what clients ask it for, as any node does")
 	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node: join no cluster, and let no node join")
-	under(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "copies", "witness", "isolated")
+	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "copies", "witness", "isolated")
 
 	f.StringVar(&m.Host, "advertise", "", "`address` at which others reach this node\nother nodes, and clients; without it the first of --bind")
 	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` of gossip, UDP and TCP (--port + 1567, so 7946)")
 	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` of messages that steer the cluster (--port + 2230, so 8609)")
 	f.IntVar(&m.PeerPort, "stream-port", 0, "`port` of data between nodes (--port + 2350, so 8729)")
-	under(f, "Addresses between nodes", "advertise", "gossip-port", "actor-port", "stream-port")
+	setSection(f, "Addresses between nodes", "advertise", "gossip-port", "actor-port", "stream-port")
 
 	f.StringVar(&m.secretFile, "cluster-secret-file", "", "`file` with the secret that all nodes of the cluster share\n"+
 		"only its owner may have access. The default is ~/.troupe/cluster.secret, which is created on first use; "+
 		"a user without a writable home directory gets cluster.secret in --dir")
 	f.StringVar(&m.secret, "cluster-secret", "", "the `secret` itself, at least 16 characters (openssl rand -base64 32)")
-	under(f, "Authentication between nodes", "cluster-secret-file", "cluster-secret")
+	setSection(f, "Authentication between nodes", "cluster-secret-file", "cluster-secret")
 
 	f.StringVar(&m.cert, "tls-cert", "", "PEM `file` with this node's certificate, for its --advertise (if that is a name, for its address, too)")
 	f.StringVar(&m.key, "tls-key", "", "PEM `file` with its private key")
@@ -64,25 +64,25 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.tlsName, "tls-name", "", "`name` that the certificates of all nodes are for, in place of their addresses\nfor nodes whose addresses change, such as pods")
 	f.BoolVar(&m.insecure, "insecure", false, "do not encrypt traffic between nodes\n"+
 		"nodes still prove the cluster secret; use it only where nobody else can read or change that traffic")
-	under(f, "Encryption between nodes", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
+	setSection(f, "Encryption between nodes", "tls-cert", "tls-key", "tls-ca", "tls-name", "insecure")
 }
 
-var errKeys = errors.New("nodes that speak over a network need --tls-cert, --tls-key and --tls-ca, " +
+var errTLSRequired = errors.New("nodes that speak over a network need --tls-cert, --tls-key and --tls-ca, " +
 	"or --tls-dir with a folder that `troupe cert` makes; or give --insecure, if nobody else can read the traffic")
 
 // apply makes the node's configuration of the flags.
 func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
-	cfg.Shards, cfg.Progress = m.shards, startup(cmd.OutOrStdout(), time.Now)
+	cfg.Shards, cfg.Progress = m.shards, startupReporter(cmd.OutOrStdout(), time.Now)
 	if !cmd.Flags().Changed("shards") {
 		cfg.Shards = gateway.ShardsFor(m.Expect)
 	}
 	binds, err := gateway.BindAddresses(cfg.Bind)
-	if err := cmp.Or(err, m.findFiles(cfg)); err != nil {
+	if err := cmp.Or(err, m.resolveTLSFiles(cfg)); err != nil {
 		return err
 	}
 	cfg.ClientFiles = clientFiles(cfg, m.tlsDir)
 	if m.isolated {
-		if err := m.alone(); err != nil || m.Dir == "" || cfg.Dump.NoLog {
+		if err := m.checkIsolated(); err != nil || m.Dir == "" || cfg.Dump.NoLog {
 			return err
 		}
 		// The log depends on the catalog, so a durable standalone node is a cluster of one. Its ports for other nodes stay
@@ -104,7 +104,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 		c.Host, ip = "127.0.0.1", net.IPv4(127, 0, 0, 1) // clients from everywhere, nodes on this machine
 	}
 	if m.cert != "" || m.key != "" || m.ca != "" {
-		if err := m.checkFiles(); err != nil {
+		if err := m.checkTLSFiles(); err != nil {
 			return err
 		}
 		if c.TLS, err = transport.LoadTLS(m.cert, m.key, m.ca); err != nil {
@@ -115,7 +115,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 	}
 	loopback := c.Host == "localhost" || ip != nil && ip.IsLoopback()
 	if !loopback && !m.insecure && c.TLS == nil {
-		return errKeys
+		return errTLSRequired
 	}
 	c.JoinOptions = m.joinOptions(loopback)
 	cfg.Cluster = &c
@@ -130,27 +130,27 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 
 const (
 	// startupQuiet is how long a start may take without a word.
-	startupQuiet = time.Second
+	startupQuietPeriod = time.Second
 	// startupAgain is how often the same is said again: that it still goes on.
-	startupAgain = 15 * time.Second
+	startupRepeatInterval = 15 * time.Second
 	// startupPause is the least time between two things that are said.
-	startupPause = time.Second
+	startupMinInterval = time.Second
 )
 
 // startup tells a person what a node waits for, once that takes longer than a start
 // usually does, and every so often that it still does.
-func startup(w io.Writer, now func() time.Time) func(string) {
+func startupReporter(w io.Writer, now func() time.Time) func(string) {
 	began := now()
 	var last, since time.Time
-	said := ""
+	lastMessage := ""
 	return func(what string) {
 		at := now()
 		switch {
-		case at.Sub(began) < startupQuiet || at.Sub(last) < startupPause:
-		case what != said:
-			said, since, last = what, at, at
+		case at.Sub(began) < startupQuietPeriod || at.Sub(last) < startupMinInterval:
+		case what != lastMessage:
+			lastMessage, since, last = what, at, at
 			fmt.Fprintf(w, "Starting: %s\n", what)
-		case at.Sub(last) >= startupAgain:
+		case at.Sub(last) >= startupRepeatInterval:
 			last = at
 			fmt.Fprintf(w, "Starting, for %.0f s now: %s\n", at.Sub(since).Seconds(), what)
 		}

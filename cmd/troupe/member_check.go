@@ -13,7 +13,7 @@ import (
 )
 
 // alone checks that a node which is to be alone is not told anything else.
-func (m *memberFlags) alone() error {
+func (m *memberFlags) checkIsolated() error {
 	if len(m.Join) > 0 || m.Expect > 0 {
 		return errors.New("--isolated: leave out --join and --bootstrap-expect, or --isolated")
 	}
@@ -54,7 +54,7 @@ func (m *memberFlags) check() error {
 }
 
 // checkFiles tells which of the files for TLS is not given, or cannot be read.
-func (m *memberFlags) checkFiles() error {
+func (m *memberFlags) checkTLSFiles() error {
 	for _, f := range []struct{ flag, name string }{{"tls-cert", m.cert}, {"tls-key", m.key}, {"tls-ca", m.ca}} {
 		if f.name == "" {
 			return fmt.Errorf("--%s is missing: --tls-cert, --tls-key and --tls-ca go together", f.flag)

@@ -16,7 +16,7 @@ import (
 func TestStartupTells(t *testing.T) {
 	var out buffer
 	at := time.Unix(1000, 0)
-	say := startup(&out, func() time.Time { return at })
+	say := startupReporter(&out, func() time.Time { return at })
 	for _, c := range []struct {
 		after time.Duration
 		what  string
@@ -87,11 +87,11 @@ func taken(t *testing.T) string {
 func TestClusterFlagsFromEnvironment(t *testing.T) {
 	cmd := nodeCommand()
 	for _, flag := range []string{"cluster", "name", "zone", "dir", "advertise", "cluster-secret", "tls-cert", "tls-key", "tls-ca"} {
-		t.Setenv(variable(flag), "x-"+flag)
+		t.Setenv(envName(flag), "x-"+flag)
 	}
 	t.Setenv("TROUPE_JOIN", "a:1,b")
 	for _, flag := range []string{"bootstrap-expect", "shards", "gossip-port", "actor-port", "stream-port"} {
-		t.Setenv(variable(flag), "77")
+		t.Setenv(envName(flag), "77")
 	}
 	t.Setenv("TROUPE_ISOLATED", "true")
 	t.Setenv("TROUPE_INSECURE", "true")

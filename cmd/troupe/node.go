@@ -52,8 +52,8 @@ variables, and these the file.`
 func nodeCommand() *cobra.Command {
 	cfg := gateway.DefaultConfig()
 	cfg.Settings = map[string]string{}
-	n := &nodeStart{cfg: &cfg, appendOnly: true}
-	cmd := &cobra.Command{Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: atMostAFile, RunE: n.run}
+	n := &nodeOptions{cfg: &cfg, appendOnly: true}
+	cmd := &cobra.Command{Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: optionalConfigFile, RunE: n.run}
 	f := cmd.Flags()
 	f.SortFlags = false
 	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nwithout this flag the next free one, if it is taken. "+
@@ -72,12 +72,12 @@ func nodeCommand() *cobra.Command {
 		"pairs. The last node of a cluster writes it at its end, too, and the one that founds a cluster reads it. \"\": none of that, as with --dir")
 	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` of the page for people, and of /metrics, /health and /ready\nthe default is --port + 2742; 0: none")
 	f.StringVar(&n.level, "log-level", "warn", "`what` is logged: debug, info or warn\nto standard error; CONFIG SET loglevel changes it")
-	under(f, "Clients", "port", "slots-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
-	under(f, "Watching", "console-port", "log-level")
+	setSection(f, "Clients", "port", "slots-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
+	setSection(f, "Watching", "console-port", "log-level")
 	f.Var(&n.appendOnly, "appendonly", "`yes` logs every change at once, no only saves dump.rdb\n"+
 		"the default is yes with --dir and no without; yes without --dir uses the working directory")
 	f.StringVar(&cfg.Dump.Sync, "appendfsync", "", "`when` that is safe from a loss of power: always, everysec or no (everysec)")
-	under(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
+	setSection(f, "Data", "maxmemory", "maxmemory-policy", "save", "appendonly", "appendfsync")
 	addSettings(f, &cfg, "Clients", "unixsocket", "`path` of a Unix socket for clients\nwith --port 0 it is the only way in",
 		"unixsocketperm", "its permissions, an octal `mode` such as 770 (by the umask)")
 	addUserFlags(f, &cfg)
@@ -91,7 +91,7 @@ func nodeCommand() *cobra.Command {
 }
 
 // addServiceFlags adds the flags for a node that runs as a service, or behind other addresses.
-func addServiceFlags(f *pflag.FlagSet, n *nodeStart) {
+func addServiceFlags(f *pflag.FlagSet, n *nodeOptions) {
 	addSettings(f, n.cfg, "Watching",
 		"logfile", "`file` for the log, in place of standard error\nit is opened for each line, so logrotate needs no signal",
 		"log-format", "`form` of the log: text or json (text)",
@@ -125,8 +125,8 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 	before := runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + cfg.Loops)
 	defer runtime.GOMAXPROCS(before) // tests run many nodes in one process
 	cfg.Notify = func(what string) { fmt.Fprintln(cmd.OutOrStdout(), what) }
-	cfg.Notify, cfg.Progress = withStatus(cfg.Notify), withStatus(cfg.Progress)
-	for anew := true; anew; {
+	cfg.Notify, cfg.Progress = withSystemdStatus(cfg.Notify), withSystemdStatus(cfg.Progress)
+	for restart := true; restart; {
 		g, err := gateway.Join(cmd.Context(), cfg)
 		if errors.Is(err, context.Canceled) { // it was told to end before it served
 			break
@@ -135,15 +135,15 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 			return err
 		}
 		started(&cfg, g)
-		notify("READY=1\nSTATUS=It serves clients.")
+		notifySystemd("READY=1\nSTATUS=It serves clients.")
 		gc := collector.Start(g.CommandCounter(), cfg.Cluster != nil && cfg.Cluster.Witness)
-		awaitEnd(cmd.Context(), g)
+		waitForShutdown(cmd.Context(), g)
 		gc.Stop()
 		if err := stopNode(g); err != nil {
 			return err
 		}
-		if cfg, anew = g.RejoinConfig(cfg); anew {
-			cfg.Notify(whyAnew(&cfg))
+		if cfg, restart = g.RejoinConfig(cfg); restart {
+			cfg.Notify(restartReason(&cfg))
 		}
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), "Stopped.")
@@ -175,7 +175,7 @@ func stopNode(g *gateway.Gateway) error {
 }
 
 // whyAnew says why a node starts anew.
-func whyAnew(cfg *gateway.Config) string {
+func restartReason(cfg *gateway.Config) string {
 	if cfg.Cluster.Witness {
 		return "All nodes that kept keys have ended: this witness waits for the next ones."
 	}
@@ -183,16 +183,16 @@ func whyAnew(cfg *gateway.Config) string {
 }
 
 // welcome says where the node is, and what to do with it.
-func welcome(cmd *cobra.Command, cfg *gateway.Config, g *gateway.Gateway, child bool) {
-	at := strings.Join(addresses(g.ListenInfo()), ", ")
+func printStarted(cmd *cobra.Command, cfg *gateway.Config, g *gateway.Gateway, child bool) {
+	at := strings.Join(listenAddresses(g.ListenInfo()), ", ")
 	fmt.Fprintf(cmd.OutOrStdout(), "Troupe listens on %s with %d shards.\n", at, len(g.Node.Env.Shards))
 	if !child {
-		greet(cmd.OutOrStdout(), g, cfg)
+		printBanner(cmd.OutOrStdout(), g, cfg)
 	}
 }
 
 // addresses returns all at which a node listens for plain clients.
-func addresses(l gateway.ListenInfo) (all []string) {
+func listenAddresses(l gateway.ListenInfo) (all []string) {
 	for _, host := range l.Hosts {
 		if l.Port != 0 {
 			all = append(all, net.JoinHostPort(host, strconv.Itoa(l.Port)))
@@ -209,16 +209,16 @@ func addresses(l gateway.ListenInfo) (all []string) {
 
 // insistAfter is from when on another Ctrl-C is meant as one: some shells and tools send
 // a signal twice.
-const insistAfter = time.Second
+const forceShutdownDelay = time.Second
 
 // awaitEnd returns when the node is to end: a signal or SHUTDOWN makes it hand its shards
 // to others first. Another Ctrl-C, but no other signal, ends that at once.
-func awaitEnd(ctx context.Context, g *gateway.Gateway) {
+func waitForShutdown(ctx context.Context, g *gateway.Gateway) {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, endSignals()...)
+	signal.Notify(signals, shutdownSignals()...)
 	defer signal.Stop(signals)
-	end := func(now, interrupt bool) {
-		notify("STOPPING=1")
+	shutdown := func(now, interrupt bool) {
+		notifySystemd("STOPPING=1")
 		switch {
 		case now:
 			g.Shutdown(true)
@@ -228,23 +228,23 @@ func awaitEnd(ctx context.Context, g *gateway.Gateway) {
 			g.ShutdownOnSignal("shutdown-on-sigterm")
 		}
 	}
-	told := ctx.Done()
+	cancelled := ctx.Done()
 	for {
 		select {
 		case <-g.Done():
 			return
-		case <-told:
-			told = nil
+		case <-cancelled:
+			cancelled = nil
 			why := context.Cause(ctx) // it names a signal in its text only
-			end(errors.Is(why, errOver), strings.Contains(why.Error(), os.Interrupt.String()))
+			shutdown(errors.Is(why, errDevExited), strings.Contains(why.Error(), os.Interrupt.String()))
 		case s := <-signals:
-			end(s == os.Interrupt && g.ShutdownElapsed() > insistAfter, s == os.Interrupt)
+			shutdown(s == os.Interrupt && g.ShutdownElapsed() > forceShutdownDelay, s == os.Interrupt)
 		}
 	}
 }
 
 // greet tells a person what to do with a node that has started.
-func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
+func printBanner(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 	addr := g.Addr()
 	host := addr.IP.String()
 	if addr.IP.IsUnspecified() {
@@ -253,31 +253,31 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 	if !cfg.PortExplicit && addr.Port != cfg.Port {
 		fmt.Fprintf(w, "  Port %d was taken, so this is the next free one.\n", cfg.Port)
 	}
-	command := terminal.StyleOf(w).Strong
+	command := terminal.StyleOf(w).Bold
 	target, l := g.Target(), g.ListenInfo()
 	byCertificate := l.Port == 0 && g.Server.Config.Value("tls-auth-clients") == "yes"
 	fmt.Fprintf(w, "  Connect:  %s\n", command(target.RedisCLI()))
 	if slots := g.ClusterModeAddr().Port; slots != addr.Port {
-		fmt.Fprintf(w, "            %s\n", forClusterClients(slots))
+		fmt.Fprintf(w, "            %s\n", clusterModeHint(slots))
 	}
-	if page := g.ConsoleAddr(); page != nil {
+	if consoleAddr := g.ConsoleAddr(); consoleAddr != nil {
 		at := host
-		if !page.IP.IsUnspecified() {
-			at = page.IP.String()
+		if !consoleAddr.IP.IsUnspecified() {
+			at = consoleAddr.IP.String()
 		}
-		fmt.Fprintf(w, "  Look:     %s\n", command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(page.Port))))
+		fmt.Fprintf(w, "  Look:     %s\n", command(g.Server.Ports.ConsoleScheme()+net.JoinHostPort(at, strconv.Itoa(consoleAddr.Port))))
 	}
 	if l.Port != 0 {
-		fmt.Fprintf(w, "  Measure:  %s\n", command(typed(target.Troupe("bench --peer"))))
+		fmt.Fprintf(w, "  Measure:  %s\n", command(withProgramName(target.Troupe("bench --peer"))))
 	}
 	if about := g.Membership(); about != "" {
 		fmt.Fprintf(w, "  Cluster:  %s\n", about)
-		fmt.Fprintf(w, "            %s\n", command(typed(target.Troupe("cluster status"))))
-		if frail := g.QuorumWarning(); frail != "" {
-			fmt.Fprintf(w, "  %s\n", lines(frail, w))
+		fmt.Fprintf(w, "            %s\n", command(withProgramName(target.Troupe("cluster status"))))
+		if warning := g.QuorumWarning(); warning != "" {
+			fmt.Fprintf(w, "  %s\n", wrapForTerminal(warning, w))
 		}
 	}
-	fmt.Fprintf(w, "  Data:     %s\n", whereKeysAre(cfg))
+	fmt.Fprintf(w, "  Data:     %s\n", describePersistence(cfg))
 	if !target.Password && l.Remote && !byCertificate {
 		fmt.Fprintln(w, "  No password is set, so clients on other machines are refused (protected mode): CONFIG SET requirepass sets one.")
 	}
@@ -289,6 +289,6 @@ func greet(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
 }
 
 // forClusterClients tells at which port a node is one of a Redis Cluster.
-func forClusterClients(port int) string {
+func clusterModeHint(port int) string {
 	return fmt.Sprintf("port %d for clients that are made for a Redis Cluster", port)
 }

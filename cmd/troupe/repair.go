@@ -10,7 +10,7 @@ import (
 )
 
 func repairCommand() *cobra.Command {
-	var sure confirmation
+	var confirmer confirmation
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "repair",
@@ -34,21 +34,21 @@ func repairCommand() *cobra.Command {
 				fmt.Fprintf(c.OutOrStdout(), "Nothing is damaged in %s.\n", dir)
 				return nil
 			}
-			var told strings.Builder
+			var report strings.Builder
 			for _, d := range found {
-				fmt.Fprintf(&told, "%s is damaged: %s.\n", d.File, d.Description)
+				fmt.Fprintf(&report, "%s is damaged: %s.\n", d.File, d.Description)
 			}
-			if err := sure.ask(c, told.String()+"The rest can be saved."); err != nil {
+			if err := confirmer.confirm(c, report.String()+"The rest can be saved."); err != nil {
 				return err
 			}
 			if _, err := gateway.Repair(dir, false); err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "%sThe rest is saved: the node can be started again.\n", told.String())
+			fmt.Fprintf(c.OutOrStdout(), "%sThe rest is saved: the node can be started again.\n", report.String())
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "", "`folder` that the node was started with")
-	sure.add(cmd)
+	confirmer.addFlag(cmd)
 	return cmd
 }

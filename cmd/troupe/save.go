@@ -18,7 +18,7 @@ const noSave = `""`
 const dumpName = "dump.rdb"
 
 // keepKeys configures where and when the node saves snapshots. dir is --dir, and given reports whether --save was set.
-func keepKeys(cfg *gateway.Config, dir, save string, given bool) error {
+func configureSnapshots(cfg *gateway.Config, dir, save string, given bool) error {
 	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {
 		save = ""
@@ -44,7 +44,7 @@ func keepKeys(cfg *gateway.Config, dir, save string, given bool) error {
 }
 
 // whereKeysAre says what becomes of the keys when the node ends.
-func whereKeysAre(cfg *gateway.Config) string {
+func describePersistence(cfg *gateway.Config) string {
 	switch {
 	case cfg.Cluster != nil && cfg.Cluster.Witness:
 		return "none: a witness votes, and forwards what clients ask for to the nodes that keep keys"

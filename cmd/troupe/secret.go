@@ -43,7 +43,7 @@ func (m *memberFlags) loadSecret(flags *pflag.FlagSet) (secret auth.Secret, err 
 // isSecretFlag reports whether other users of the machine must not see the value of a flag.
 func isSecretFlag(name string) bool {
 	name = cmp.Or(directiveAliases[name], name)
-	return slices.Contains(secrets, name) ||
+	return slices.Contains(secretFlags, name) ||
 		slices.Contains([]string{"cluster-secret", "pass", "tls-key-file-pass", "tls-client-key-file-pass"}, name)
 }
 

@@ -41,7 +41,7 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 			t.Errorf("ps shows %q", cmdline)
 		}
 	}
-	answers(t, remote{host: "127.0.0.1", port: ports[0], pass: "hunter2"}, "PING", "PONG")
+	answers(t, nodeClient{host: "127.0.0.1", port: ports[0], pass: "hunter2"}, "PING", "PONG")
 
 	otherFile := filepath.Join(other, ".troupe", "cluster.secret")
 	_, out = startProcess(t, other, node+"--port 0 --join 127.0.0.1:%d", ports[1])
@@ -106,7 +106,7 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	port, home := clientPortWithFreeDefaults(t), t.TempDir()
 	_, out := startProcess(t, home, "--cluster ports-%d --port %[1]d --join 127.0.0.1:%d --bootstrap-expect 1", port, port+1567)
 	out.await(t, fmt.Sprintf("http://127.0.0.1:%d", port+2742))
-	answers(t, remote{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
+	answers(t, nodeClient{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
 		`"slots_port":%d,"console_port":%d,"gossip_port":%d,"actor_port":%d,"stream_port":%d`,
 		port+1200, port+2742, port+1567, port+2230, port+2350))
 

@@ -16,7 +16,7 @@ import (
 )
 
 // nodeStart is what the flags of a node say.
-type nodeStart struct {
+type nodeOptions struct {
 	cfg         *gateway.Config
 	member      memberFlags
 	level, save string
@@ -26,7 +26,7 @@ type nodeStart struct {
 }
 
 // run starts a node, with the configuration file that args may name, and returns when it has ended.
-func (n *nodeStart) run(cmd *cobra.Command, args []string) (err error) {
+func (n *nodeOptions) run(cmd *cobra.Command, args []string) (err error) {
 	cfg, flags, hasFile := n.cfg, cmd.Flags(), len(args) > 0
 	var notes []string
 	if hasFile {
@@ -38,10 +38,10 @@ func (n *nodeStart) run(cmd *cobra.Command, args []string) (err error) {
 		return fmt.Errorf("--dir: %w", err)
 	}
 	if strings.EqualFold(cfg.Settings["daemonize"], "yes") && !n.daemon {
-		if whyForeground() == "" {
+		if foregroundReason() == "" {
 			return daemonize(cmd.OutOrStdout())
 		}
-		notes = append(notes, origin(flags.Lookup("daemonize"))+" has no effect: "+whyForeground())
+		notes = append(notes, flagOrigin(flags.Lookup("daemonize"))+" has no effect: "+foregroundReason())
 	}
 	if hasFile || n.daemon { // a service, not a try in a terminal
 		signal.Ignore(syscall.SIGHUP)
@@ -55,11 +55,11 @@ func (n *nodeStart) run(cmd *cobra.Command, args []string) (err error) {
 	if err := n.configure(cmd); err != nil {
 		return err
 	}
-	for _, note := range append(notes, withoutEffect(flags, cfg)...) {
+	for _, note := range append(notes, ignoredSettings(flags, cfg)...) {
 		fmt.Fprintln(cmd.OutOrStdout(), note)
 	}
 	if n.child {
-		cmd.SetContext(untilOver(cmd.Context(), cmd.InOrStdin()))
+		cmd.SetContext(withParentLifetime(cmd.Context(), cmd.InOrStdin()))
 	}
 	if err = n.serve(cmd); err != nil && cfg.Settings["logfile"] != "" {
 		cfg.Logger.Error("the node cannot start", "error", err)
@@ -70,7 +70,7 @@ func (n *nodeStart) run(cmd *cobra.Command, args []string) (err error) {
 // chooseDir decides where the node keeps its data. As in Redis, appendonly yes without a directory means the working
 // directory. With a configuration file, dir also becomes the working directory, because the file's other paths are
 // relative to it.
-func (n *nodeStart) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) {
+func (n *nodeOptions) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) {
 	m := &n.member
 	if m.Dir == "" && flags.Changed("appendonly") && bool(n.appendOnly) {
 		if m.Dir, err = os.Getwd(); err != nil {
@@ -95,7 +95,7 @@ func (n *nodeStart) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) {
 var portFlags = []string{"slots-port", "gossip-port", "actor-port", "stream-port", "console-port"}
 
 // configure completes the node's configuration.
-func (n *nodeStart) configure(cmd *cobra.Command) error {
+func (n *nodeOptions) configure(cmd *cobra.Command) error {
 	cfg, flags := n.cfg, cmd.Flags()
 	at, ok := settings.LogLevel(strings.ToLower(n.level))
 	if !ok {
@@ -120,26 +120,26 @@ func (n *nodeStart) configure(cmd *cobra.Command) error {
 	if err := n.member.apply(cfg, cmd); err != nil {
 		return err
 	}
-	err := keepKeys(cfg, n.member.Dir, n.save, flags.Changed("save"))
+	err := configureSnapshots(cfg, n.member.Dir, n.save, flags.Changed("save"))
 	cfg.Dump.Load = cfg.Dump.Load || inFile(flags.Lookup("save")) // Redis reads its file without save points too
 	return err
 }
 
 // serve runs the node, and tells those who wait for it.
-func (n *nodeStart) serve(cmd *cobra.Command) error {
+func (n *nodeOptions) serve(cmd *cobra.Command) error {
 	pid, progress := &pidFile{cfg: n.cfg}, n.cfg.Progress
 	defer pid.remove()
-	n.cfg.Progress = func(news string) {
+	n.cfg.Progress = func(message string) {
 		pid.write()
-		progress(news)
+		progress(message)
 	}
 	return runNode(cmd, *n.cfg, func(cfg *gateway.Config, g *gateway.Gateway) {
 		pid.write()
-		for _, note := range overruled(cmd.Flags(), g) {
+		for _, note := range overriddenSettings(cmd.Flags(), g) {
 			cfg.Notify(note)
 		}
-		if welcome(cmd, cfg, g, n.child); n.daemon {
-			fmt.Print(serving)
+		if printStarted(cmd, cfg, g, n.child); n.daemon {
+			fmt.Print(readySignal)
 		}
 	})
 }

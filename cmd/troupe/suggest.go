@@ -71,7 +71,7 @@ func clientFiles(cfg *gateway.Config, tlsDir string) suggest.Files {
 	case !needsCert:
 		return suggest.Files{CACert: filepath.Join(tlsDir, caFile)}
 	}
-	client := filepath.Join(filepath.Dir(tlsDir), usualClient)
+	client := filepath.Join(filepath.Dir(tlsDir), defaultClientName)
 	if _, err := os.Stat(client); err != nil {
 		client = "CLIENT_DIR"
 	}
@@ -150,7 +150,7 @@ func askPass(c *cobra.Command) error {
 }
 
 func readPassword(c *cobra.Command) (string, error) {
-	if f, ok := c.InOrStdin().(*os.File); ok && terminal.Is(f) {
+	if f, ok := c.InOrStdin().(*os.File); ok && terminal.IsTerminal(f) {
 		fmt.Fprint(c.ErrOrStderr(), "Password: ")
 		defer fmt.Fprintln(c.ErrOrStderr())
 		return terminal.ReadPassword(f)

@@ -50,7 +50,7 @@ func paste(t *testing.T, line string) (string, error) {
 			cancel()
 		}()
 	}
-	cmd := root()
+	cmd := rootCommand()
 	cmd.SetArgs(shellWords(line)[1:])
 	cmd.SetIn(typing)
 	cmd.SetOut(&out)
@@ -181,7 +181,7 @@ var notApplicable = regexp.MustCompile(`only when it is down|nothing to recover|
 func runSuggestion(t *testing.T, line string) {
 	t.Helper()
 	out, err := paste(t, line)
-	if err != nil && !errors.Is(err, unserved) && !notApplicable.MatchString(err.Error()) ||
+	if err != nil && !errors.Is(err, exitUnavailable) && !notApplicable.MatchString(err.Error()) ||
 		strings.HasPrefix(line, "redis-cli") && regexp.MustCompile(`ERR|NOAUTH`).MatchString(out) {
 		t.Errorf("%s: %s%v", line, out, err)
 	}
@@ -192,7 +192,7 @@ func runSuggestion(t *testing.T, line string) {
 func parseSuggestion(t *testing.T, line string) (connects bool) {
 	t.Helper()
 	args := shellWords(line)[1:]
-	cmd, rest, err := root().Find(args)
+	cmd, rest, err := rootCommand().Find(args)
 	if err == nil && len(args) == 1 && len(rest) == 0 && args[0] != "top" {
 		return false // The text only refers to the command by its name.
 	}
@@ -246,7 +246,7 @@ func suggestionsInSource(t *testing.T) (commands, cures []string) {
 			addExamples(sub)
 		}
 	}
-	addExamples(root())
+	addExamples(rootCommand())
 	if err != nil || len(found) < 30 || len(cures) < 8 {
 		t.Fatalf("found only %d commands and %d cures: %v", len(found), len(cures), err)
 	}

@@ -9,19 +9,19 @@ import (
 )
 
 // notify tells systemd of the node's state, if systemd has started it and listens (Type=notify).
-func notify(state string) {
+func notifySystemd(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		slog.Warn("systemd cannot be told how the node is", "error", err)
 	}
 }
 
 // withStatus returns a function that calls say, and makes `systemctl status` show the same.
-func withStatus(say func(string)) func(string) {
+func withSystemdStatus(print func(string)) func(string) {
 	var last atomic.Value // a node that waits says the same ten times a second
 	return func(what string) {
-		if say(what); last.Swap(what) == what {
+		if print(what); last.Swap(what) == what {
 			return
 		}
-		notify("STATUS=" + strings.ReplaceAll(what, "\n", " "))
+		notifySystemd("STATUS=" + strings.ReplaceAll(what, "\n", " "))
 	}
 }

@@ -12,9 +12,9 @@ import (
 // TestLines: a terminal gets lines that end between words; a file gets them as they are.
 func TestLines(t *testing.T) {
 	const columns = 40
-	text := explain(errors.New("--port 6379: this port is taken: give another one, or leave --port out for the next that is free"))
+	text := formatError(errors.New("--port 6379: this port is taken: give another one, or leave --port out for the next that is free"))
 	tty, written := terminaltest.Open(t, columns)
-	broken := lines(text, terminal.NewScreen(tty))
+	broken := wrapForTerminal(text, terminal.NewScreen(tty))
 	if written() != "" || strings.Join(strings.Fields(broken), " ") != strings.TrimSpace(text) {
 		t.Errorf("%q", broken)
 	}
@@ -23,7 +23,7 @@ func TestLines(t *testing.T) {
 			t.Errorf("%d columns: %s", len(line)-1, line)
 		}
 	}
-	if got := lines(text, &buffer{}); got != text {
+	if got := wrapForTerminal(text, &buffer{}); got != text {
 		t.Errorf("for a file: %q", got)
 	}
 }

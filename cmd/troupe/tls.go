@@ -20,7 +20,7 @@ func addTLSFlags(f *pflag.FlagSet, cfg *gateway.Config, m *memberFlags) {
 	const heading = "Encryption for clients"
 	f.StringVar(&m.tlsDir, "tls-dir", "", "`folder` that 'troupe cert' has made for this node\nit stands for all files and keys, also between nodes. "+
 		"Without --tls-port, --port speaks TLS")
-	under(f, heading, "tls-dir")
+	setSection(f, heading, "tls-dir")
 	addSettings(f, cfg, heading,
 		"tls-port", "`port` for clients with TLS\nwith --port 0 no port is without TLS. The node's page is https then",
 		"tls-cert-file", "PEM `file` with the certificate that clients see; files that are replaced are read again",
@@ -33,7 +33,7 @@ func addTLSFlags(f *pflag.FlagSet, cfg *gateway.Config, m *memberFlags) {
 }
 
 // findFiles fills in the files and keys that --tls-dir and --tls-cluster stand for. Those that were given stay.
-func (m *memberFlags) findFiles(cfg *gateway.Config) error {
+func (m *memberFlags) resolveTLSFiles(cfg *gateway.Config) error {
 	if m.tlsDir == "" {
 		if strings.EqualFold(cfg.Settings["tls-cluster"], "yes") && m.cert == "" {
 			m.cert, m.key, m.ca = cfg.Settings["tls-cert-file"], cfg.Settings["tls-key-file"], cfg.Settings["tls-ca-cert-file"]
@@ -65,7 +65,7 @@ func (c *clientTLS) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.ca, "cacert", "", "PEM `file` with the authority of the node's certificate (the system's)")
 	f.StringVar(&c.cert, "cert", "", "PEM `file` with a certificate to show to the node")
 	f.StringVar(&c.key, "key", "", "PEM `file` with its private key")
-	under(f, "Encryption", "tls-dir", "tls", "cacert", "cert", "key")
+	setSection(f, "Encryption", "tls-dir", "tls", "cacert", "cert", "key")
 }
 
 // config returns the configuration that the flags ask for, nil: no TLS.

@@ -42,7 +42,7 @@ func background(t *testing.T, format string, args ...any) (out *buffer, stop fun
 		}
 	})
 	stop = func() {
-		cancel(errOver)
+		cancel(errDevExited)
 		running.Wait()
 	}
 	t.Cleanup(stop)
@@ -59,10 +59,10 @@ func says(t *testing.T, want, format string, args ...any) {
 }
 
 // answers sends a command on a new connection, and looks for want in the reply or the error.
-func answers(t *testing.T, r remote, line, want string) {
+func answers(t *testing.T, r nodeClient, line, want string) {
 	t.Helper()
 	defer r.close()
-	if got, err := r.ask(strings.Fields(line)...); !strings.Contains(fmt.Sprint(got, err), want) {
+	if got, err := r.call(strings.Fields(line)...); !strings.Contains(fmt.Sprint(got, err), want) {
 		t.Errorf("%s: got %q, %v, want %q", line, got, err, want)
 	}
 }
@@ -95,7 +95,7 @@ func TestEncryptedCluster(t *testing.T) {
 			t.Fatalf("%s: %v", key, err)
 		}
 	}
-	node := remote{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: "troupe-tls/client"}}
+	node := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: "troupe-tls/client"}}
 	answers(t, node, "WAIT 1 0", "1") // copies go over TLS too
 	answers(t, node, "ACL SETUSER app on >p +@read", "OK")
 	says(t, "log in as another one with --user", "cluster status --port %d --tls-dir troupe-tls/client --user app --pass p", ports[1])
@@ -127,8 +127,8 @@ func TestTLSDirectives(t *testing.T) {
 	out, _ := background(t, "%s --tls-ca-cert-file a/127.0.0.1/clients-ca.pem", flags)
 	out.await(t, "Ctrl-C")
 
-	plain := remote{host: "127.0.0.1", port: ports[0]}
-	with := func(c clientTLS) remote { return remote{host: "127.0.0.1", port: ports[1], tls: c} }
+	plain := nodeClient{host: "127.0.0.1", port: ports[0]}
+	with := func(c clientTLS) nodeClient { return nodeClient{host: "127.0.0.1", port: ports[1], tls: c} }
 	old, anonymous := with(clientTLS{dir: "a/client"}), with(clientTLS{ca: "a/client/ca.pem"})
 	stranger := with(clientTLS{ca: "a/client/ca.pem", cert: "b/client/cert.pem", key: "b/client/key.pem"})
 	const refused = "the node at" // it may see the alert, or the end of the connection
@@ -176,12 +176,12 @@ func TestTLSWithRedis(t *testing.T) {
 	target.StartRedis(t, strings.Fields(fmt.Sprintf("%s --tls-port %d --repl-diskless-sync-delay 0", files, ports[0]))...)
 	out, _ := background(t, "--isolated --console-port 0 --port 0 --tls-port %d --tls-cluster yes %s", ports[1], files)
 	out.await(t, "Ctrl-C")
-	theirs := remote{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
-	ours := remote{host: "127.0.0.1", port: ports[1], tls: theirs.tls}
-	arrives := func(at remote, want string) {
+	theirs := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: dir}}
+	ours := nodeClient{host: "127.0.0.1", port: ports[1], tls: theirs.tls}
+	arrives := func(at nodeClient, want string) {
 		defer at.close()
 		for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-			if got, err := at.ask("GET", "k"); got == want {
+			if got, err := at.call("GET", "k"); got == want {
 				return
 			} else if time.Now().After(end) {
 				t.Fatalf("got %q, %v, want %s", got, err, want)
@@ -213,7 +213,7 @@ func TestUnixSocket(t *testing.T) {
 	}
 	says(t, "another server listens there", "node --isolated --port 0 --unixsocket s")
 	says(t, "SHARDS", "cluster status --socket s")
-	node := remote{socket: "s"}
+	node := nodeClient{socket: "s"}
 	answers(t, node, "CLIENT INFO", "addr=s:0 laddr=s:0")
 	answers(t, node, "CLIENT INFO", "flags=U")
 	answers(t, node, "DEBUG SLEEP 0", "OK")
@@ -238,7 +238,7 @@ func TestSeveralAddresses(t *testing.T) {
 	out.await(t, fmt.Sprintf("listens on 127.0.0.1:%d, 127.0.0.2:%[1]d with", ports[0]))
 	for _, port := range ports {
 		for host, want := range map[string]string{"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node answers"} {
-			answers(t, remote{host: host, port: port}, "PING", want)
+			answers(t, nodeClient{host: host, port: port}, "PING", want)
 		}
 	}
 }

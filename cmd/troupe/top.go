@@ -21,7 +21,7 @@ import (
 const topRows = 8
 
 func topCommand() *cobra.Command {
-	node := &remote{}
+	node := &nodeClient{}
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show what all nodes are doing, each second",
@@ -32,7 +32,7 @@ func topCommand() *cobra.Command {
 			if _, err := node.status(); err != nil {
 				return err
 			}
-			t := top{page: page{node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout()), target: targetOf(c.Flags())}}
+			t := top{statusView: statusView{node: node, out: c.OutOrStdout(), style: terminal.StyleOf(c.OutOrStdout()), target: targetOf(c.Flags())}}
 			return watchStatus(c.Context(), node, c.OutOrStdout(), t.show)
 		},
 	}
@@ -42,9 +42,9 @@ func topCommand() *cobra.Command {
 
 // top shows figures, and remembers the last ones, as counts of commands only grow.
 type top struct {
-	page
-	before map[string]figures.Command
-	at     time.Time
+	statusView
+	previous   map[string]figures.Command
+	previousAt time.Time
 }
 
 func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) error {
@@ -52,10 +52,10 @@ func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) erro
 	if err != nil {
 		return err
 	}
-	t.verdict(out, st, nodes, now)
+	t.printHealth(out, st, nodes, now)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	showLoad(w, st, nodes)
-	t.commands(w, nodes, now)
+	t.showCommands(w, nodes, now)
 	if hot := health.HotKeys(nodes); len(hot) > 0 {
 		fmt.Fprintln(w, "\nHOT KEY\tOF ALL TIME\tA SECOND")
 		for _, k := range hot[:min(len(hot), topRows)] {
@@ -71,7 +71,7 @@ func showLoad(w io.Writer, st *session.ClusterStatus, nodes []figures.Node) {
 	var all figures.Sample
 	line := func(name string, m *figures.Sample, processors int) {
 		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n", name, m.Values[figures.Commands], m.Latency.Percentile(0.99).Round(time.Microsecond),
-			bytesOf(float64(m.Values[figures.Memory])), 100*m.Values[figures.CPU]/float32(max(processors, 1)), m.Values[figures.Clients])
+			formatBytes(float64(m.Values[figures.Memory])), 100*m.Values[figures.CPU]/float32(max(processors, 1)), m.Values[figures.Clients])
 	}
 	slices.SortFunc(nodes, func(a, b figures.Node) int { return cmp.Compare(a.Number, b.Number) })
 	processors := 0
@@ -89,7 +89,7 @@ func showLoad(w io.Writer, st *session.ClusterStatus, nodes []figures.Node) {
 }
 
 // commands shows those that have taken most time since the last look.
-func (t *top) commands(w io.Writer, nodes []figures.Node, now time.Time) {
+func (t *top) showCommands(w io.Writer, nodes []figures.Node, now time.Time) {
 	total := map[string]figures.Command{}
 	for i := range nodes {
 		for _, c := range nodes[i].Commands {
@@ -99,9 +99,9 @@ func (t *top) commands(w io.Writer, nodes []figures.Node, now time.Time) {
 			total[c.Name] = sum
 		}
 	}
-	seconds := now.Sub(t.at).Seconds()
-	before := t.before
-	if t.before, t.at = total, now; before == nil {
+	seconds := now.Sub(t.previousAt).Seconds()
+	before := t.previous
+	if t.previous, t.previousAt = total, now; before == nil {
 		return
 	}
 	var list []figures.Command
@@ -120,7 +120,7 @@ func (t *top) commands(w io.Writer, nodes []figures.Node, now time.Time) {
 }
 
 // bytesOf is a number of bytes for people.
-func bytesOf(n float64) string {
+func formatBytes(n float64) string {
 	units := []string{"B", "KB", "MB", "GB", "TB"}
 	i := 0
 	for ; n >= 999.5 && i < len(units)-1; i++ {

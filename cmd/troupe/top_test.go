@@ -30,7 +30,7 @@ func TestTop(t *testing.T) {
 		}
 	}()
 	out := &until{text: "GET ", found: cancel} // with the second look, as counts only grow
-	cmd := root()
+	cmd := rootCommand()
 	cmd.SetOut(out)
 	cmd.SetArgs([]string{"top", "--port", strconv.Itoa(g.Addr().Port)})
 	if err := cmd.ExecuteContext(ctx); err != nil {

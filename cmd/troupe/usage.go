@@ -14,14 +14,14 @@ import (
 
 // section is the annotation of flags that help shows together; the order is that in
 // which sections are named here.
-const section = "troupe_section"
+const sectionAnnotation = "troupe_section"
 
 var sections = []string{"Clients", "Users", "Encryption for clients", "Data", "Cluster", "Addresses between nodes", "Encryption between nodes", "Others"}
 
 // under puts flags into a section of the help.
-func under(f *pflag.FlagSet, name string, flags ...string) {
+func setSection(f *pflag.FlagSet, name string, flags ...string) {
 	for _, flag := range flags {
-		if err := f.SetAnnotation(flag, section, []string{name}); err != nil {
+		if err := f.SetAnnotation(flag, sectionAnnotation, []string{name}); err != nil {
 			panic(err) // there is no such flag
 		}
 	}
@@ -29,7 +29,7 @@ func under(f *pflag.FlagSet, name string, flags ...string) {
 
 // firstFlags are those that `troupe --help` shows: what is asked for most, in the order in
 // which it is.
-var firstFlags = []string{
+var commonFlags = []string{
 	"port", "bind", "requirepass", "maxclients", "dir", "join", "bootstrap-expect", "advertise", "log-level", "version",
 }
 
@@ -40,9 +40,9 @@ const (
 )
 
 // firstPage is the help of `troupe` itself, on which a terminal of 24 lines has room.
-func firstPage(out io.Writer, cmd *cobra.Command) {
+func showRootHelp(out io.Writer, cmd *cobra.Command) {
 	style := terminal.StyleOf(out)
-	fmt.Fprintf(out, "%s\n\n", style.Strong("Troupe, a Redis made of actors: any client, any keys, any number of nodes."))
+	fmt.Fprintf(out, "%s\n\n", style.Bold("Troupe, a Redis made of actors: any client, any keys, any number of nodes."))
 	program := terminal.Program()
 	for _, l := range [][2]string{
 		{" [redis.conf]", "start a node; several find each other"},
@@ -50,31 +50,31 @@ func firstPage(out io.Writer, cmd *cobra.Command) {
 		{" cluster status", "see a cluster; cluster --help: steer it"},
 		{" bench --peer", "measure a node beside a redis-server"},
 	} {
-		fmt.Fprintf(out, "  %s%s\n", style.Strong(fmt.Sprintf("%-*s", len(program)+17, program+l[0])), l[1])
+		fmt.Fprintf(out, "  %s%s\n", style.Bold(fmt.Sprintf("%-*s", len(program)+17, program+l[0])), l[1])
 	}
-	fmt.Fprintf(out, "\n%s\n", style.Strong("Flags of a node, each also a variable such as TROUPE_PORT"))
-	for _, name := range firstFlags {
+	fmt.Fprintf(out, "\n%s\n", style.Bold("Flags of a node, each also a variable such as TROUPE_PORT"))
+	for _, name := range commonFlags {
 		if f := cmd.Flags().Lookup(name); f != nil {
 			what, usage := pflag.UnquoteUsage(f)
 			usage, _, _ = strings.Cut(usage, "\n")
-			fmt.Fprintf(out, "  %-*s%s\n", flagColumn-2, strings.TrimSpace("--"+name+" "+what), usage+initial(f))
+			fmt.Fprintf(out, "  %-*s%s\n", flagColumn-2, strings.TrimSpace("--"+name+" "+what), usage+defaultSuffix(f))
 		}
 	}
-	fmt.Fprintf(out, "\nAll flags, and clusters over a network: %s\n", style.Strong(program+" node --help"))
+	fmt.Fprintf(out, "\nAll flags, and clusters over a network: %s\n", style.Bold(program+" node --help"))
 }
 
 // showHelp is --help of every command.
 func showHelp(cmd *cobra.Command, _ []string) {
 	out := cmd.OutOrStdout()
 	if !cmd.HasParent() {
-		firstPage(out, cmd)
+		showRootHelp(out, cmd)
 		return
 	}
 	text := cmd.Long
 	if text == "" {
 		text = cmd.Short + "."
 	}
-	fmt.Fprintf(out, "%s\n\n", flow(terminal.Hints(text), helpWidth(out)))
+	fmt.Fprintf(out, "%s\n\n", reflow(terminal.ExpandHints(text), helpWidth(out)))
 	_ = showUsage(cmd) // never fails
 }
 
@@ -83,18 +83,18 @@ func helpWidth(out io.Writer) int { return min(terminal.Width(out), maxHelpWidth
 // useLine is how a command is used.
 func useLine(cmd *cobra.Command) string {
 	if cmd.HasParent() && cmd.HasAvailableSubCommands() {
-		return typed(cmd.CommandPath()) + " COMMAND [flags]"
+		return withProgramName(cmd.CommandPath()) + " COMMAND [flags]"
 	}
-	return typed(cmd.UseLine())
+	return withProgramName(cmd.UseLine())
 }
 
 // showUsage shows how a command is used, and its flags by sections.
 func showUsage(cmd *cobra.Command) error {
 	out := cmd.OutOrStdout()
-	title := func(text string) string { return terminal.StyleOf(out).Strong(text) }
+	title := func(text string) string { return terminal.StyleOf(out).Bold(text) }
 	fmt.Fprintf(out, "%s\n  %s\n", title("Usage"), useLine(cmd))
 	if cmd.Example != "" {
-		fmt.Fprintf(out, "\n%s\n%s\n", title("Examples"), typedLines(cmd.Example))
+		fmt.Fprintf(out, "\n%s\n%s\n", title("Examples"), expandExamples(cmd.Example))
 	}
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(out, "\n%s\n", title("Commands"))
@@ -148,18 +148,18 @@ func flagGroups(cmd *cobra.Command) (groups []flagGroup) {
 // line of its usage is what the first page shows.
 func flagLines(f *pflag.Flag, width int) string {
 	what, usage := pflag.UnquoteUsage(f)
-	usage = terminal.Hints(usage)
+	usage = terminal.ExpandHints(usage)
 	head := "  --" + f.Name
 	if f.Shorthand != "" {
 		head = "  -" + f.Shorthand + ", --" + f.Name
 	}
-	if word := valueWords[what]; word != "" {
+	if word := typeLabels[what]; word != "" {
 		what = word
 	}
 	if what != "" {
 		head += " " + what
 	}
-	text := strings.Split(flow(strings.Replace(usage, "\n", "; ", 1)+initial(f), width-flagColumn), "\n")
+	text := strings.Split(reflow(strings.Replace(usage, "\n", "; ", 1)+defaultSuffix(f), width-flagColumn), "\n")
 	if len(head) > flagColumn-2 {
 		return head + "\n" + indented(text)
 	}
@@ -167,7 +167,7 @@ func flagLines(f *pflag.Flag, width int) string {
 }
 
 // valueWords are for people what pflag calls by Go's types.
-var valueWords = map[string]string{
+var typeLabels = map[string]string{
 	"int": "number", "uint": "number", "float": "number", "ints": "numbers", "string": "text", "strings": "list", "stringArray": "text", "duration": "time",
 }
 
@@ -180,7 +180,7 @@ func indented(lines []string) string {
 }
 
 // initial is the default of a flag, if it has one that says something.
-func initial(f *pflag.Flag) string {
+func defaultSuffix(f *pflag.Flag) string {
 	switch f.DefValue {
 	case "", "0", "0s", "false", "[]":
 		return ""
@@ -189,7 +189,7 @@ func initial(f *pflag.Flag) string {
 }
 
 func sectionOf(f *pflag.Flag) string {
-	if name := f.Annotations[section]; len(name) == 1 {
+	if name := f.Annotations[sectionAnnotation]; len(name) == 1 {
 		return name[0]
 	}
 	return sections[len(sections)-1]
@@ -199,19 +199,19 @@ func sectionOf(f *pflag.Flag) string {
 var exampleLine = regexp.MustCompile(`(?m)^( +)troupe\b`)
 
 // typedLines makes examples what is to be typed here.
-func typedLines(text string) string {
+func expandExamples(text string) string {
 	return exampleLine.ReplaceAllStringFunc(text, func(s string) string { return strings.TrimSuffix(s, "troupe") + terminal.Program() })
 }
 
 // lines breaks the lines of a text between words where a terminal would break them
 // anywhere.
-func lines(text string, out io.Writer) string {
-	if !terminal.Is(out) {
+func wrapForTerminal(text string, out io.Writer) string {
+	if !terminal.IsTerminal(out) {
 		return text
 	}
 	var b strings.Builder
-	for line := range strings.Lines(terminal.Hints(text)) {
-		b.WriteString(flow(line, terminal.Width(out)) + "\n")
+	for line := range strings.Lines(terminal.ExpandHints(text)) {
+		b.WriteString(reflow(line, terminal.Width(out)) + "\n")
 	}
 	if strings.HasSuffix(text, "\n") {
 		return b.String()
@@ -221,7 +221,7 @@ func lines(text string, out io.Writer) string {
 
 // flow fills lines of at most width columns with the paragraphs of a text. Indented
 // lines are examples, and stay.
-func flow(text string, width int) string {
+func reflow(text string, width int) string {
 	var b, paragraph strings.Builder
 	end := func() {
 		if paragraph.Len() > 0 {
@@ -232,7 +232,7 @@ func flow(text string, width int) string {
 	for line := range strings.Lines(text) {
 		if strings.TrimSpace(line) == "" || line[0] == ' ' {
 			end()
-			b.WriteString(typedLines(strings.TrimSuffix(line, "\n")) + "\n")
+			b.WriteString(expandExamples(strings.TrimSuffix(line, "\n")) + "\n")
 			continue
 		}
 		paragraph.WriteString(line)

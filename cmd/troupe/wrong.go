@@ -14,30 +14,32 @@ import (
 )
 
 // misuse is an error in what was typed: how the command is used is shown with it.
-type misuse struct {
+type usageError struct {
 	cmd  *cobra.Command
 	text string
 }
 
-func (m *misuse) Error() string { return m.text }
+func (m *usageError) Error() string { return m.text }
 
 // explain writes an error for the person who typed the command.
-func explain(err error) string {
+func formatError(err error) string {
 	text := "troupe: " + err.Error() + "\n"
-	var m *misuse
+	var m *usageError
 	if errors.As(err, &m) {
-		text += fmt.Sprintf("Usage:  %s\nHelp:   %s --help\n", useLine(m.cmd), typed(m.cmd.CommandPath()))
+		text += fmt.Sprintf("Usage:  %s\nHelp:   %s --help\n", useLine(m.cmd), withProgramName(m.cmd.CommandPath()))
 	}
 	return text
 }
 
 // typed is a command line, which begins with troupe, as it is to be typed here.
-func typed(line string) string { return terminal.Program() + strings.TrimPrefix(line, "troupe") }
+func withProgramName(line string) string {
+	return terminal.Program() + strings.TrimPrefix(line, "troupe")
+}
 
 // explainMisuse makes a command and those below it say what is wrong with their
 // words, and which variable of the environment a wrong value is from.
-func explainMisuse(cmd *cobra.Command) {
-	cmd.SetFlagErrorFunc(wrongFlag)
+func installUsageErrors(cmd *cobra.Command) {
+	cmd.SetFlagErrorFunc(flagError)
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(c *cobra.Command, args []string) error {
 			if check(c, args) == nil {
@@ -50,7 +52,7 @@ func explainMisuse(cmd *cobra.Command) {
 		cmd.RunE = func(c *cobra.Command, args []string) error { return withOrigins(c.Flags(), run(c, args)) }
 	}
 	for _, sub := range cmd.Commands() {
-		explainMisuse(sub)
+		installUsageErrors(sub)
 	}
 }
 
@@ -58,21 +60,21 @@ func explainMisuse(cmd *cobra.Command) {
 func argsError(cmd *cobra.Command, args []string) error {
 	_, wants, _ := strings.Cut(cmd.Use, " ")
 	switch {
-	case len(args) > 1 && (!cmd.HasParent() || wants == "[FILE]") && atMostAFile(cmd, args[:1]) == nil:
-		return &misuse{cmd, terminal.Quote(args[1]) + ": give one file, and put a flag's value in quotes if it has spaces"}
+	case len(args) > 1 && (!cmd.HasParent() || wants == "[FILE]") && optionalConfigFile(cmd, args[:1]) == nil:
+		return &usageError{cmd, terminal.Quote(args[1]) + ": give one file, and put a flag's value in quotes if it has spaces"}
 	case wants == "[FILE]":
-		return &misuse{cmd, terminal.Quote(args[0]) + ": node takes flags and a configuration file only"}
+		return &usageError{cmd, terminal.Quote(args[0]) + ": node takes flags and a configuration file only"}
 	case cmd.HasSubCommands():
-		return &misuse{cmd, "unknown command " + terminal.Quote(args[0]) + meantCommand(cmd, args[0])}
+		return &usageError{cmd, "unknown command " + terminal.Quote(args[0]) + suggestCommand(cmd, args[0])}
 	case wants == "":
-		return &misuse{cmd, terminal.Quote(args[0]) + ": " + cmd.Name() + " takes flags only"}
+		return &usageError{cmd, terminal.Quote(args[0]) + ": " + cmd.Name() + " takes flags only"}
 	}
-	return &misuse{cmd, cmd.Name() + ": give " + wants}
+	return &usageError{cmd, cmd.Name() + ": give " + wants}
 }
 
 // meantCommand finds what a mistyped command may have been, also below other ones: who
 // types `troupe status` looks for `troupe cluster status`.
-func meantCommand(cmd *cobra.Command, word string) string {
+func suggestCommand(cmd *cobra.Command, word string) string {
 	for level := cmd.Commands(); len(level) > 0; {
 		var names []string
 		var below []*cobra.Command
@@ -88,27 +90,27 @@ func meantCommand(cmd *cobra.Command, word string) string {
 }
 
 // wrongFlag says what is wrong with a flag that could not be read.
-func wrongFlag(cmd *cobra.Command, err error) error {
+func flagError(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	var value *pflag.InvalidValueError
 	var missing *pflag.ValueRequiredError
 	switch {
 	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() != "":
-		return &misuse{cmd, "unknown flag -" + unknown.GetSpecifiedShortnames()}
+		return &usageError{cmd, "unknown flag -" + unknown.GetSpecifiedShortnames()}
 	case errors.As(err, &unknown):
 		name := unknown.GetSpecifiedName()
 		text := "unknown flag --" + name
 		if found := terminal.Closest(name, flagNames(cmd.Flags())); found != "" {
 			text += ": did you mean --" + found + "?"
 		}
-		return &misuse{cmd, text}
+		return &usageError{cmd, text}
 	case errors.As(err, &value):
-		return &misuse{cmd, fmt.Sprintf("--%s %s: %s", value.GetFlag().Name, terminal.Quote(value.GetValue()), wanted(value.GetFlag(), value.Unwrap()))}
+		return &usageError{cmd, fmt.Sprintf("--%s %s: %s", value.GetFlag().Name, terminal.Quote(value.GetValue()), expectedValue(value.GetFlag(), value.Unwrap()))}
 	case errors.As(err, &missing):
 		what, _ := pflag.UnquoteUsage(missing.GetFlag())
-		return &misuse{cmd, fmt.Sprintf("--%s: its %s is missing", missing.GetFlag().Name, what)}
+		return &usageError{cmd, fmt.Sprintf("--%s: its %s is missing", missing.GetFlag().Name, what)}
 	}
-	return &misuse{cmd, err.Error()}
+	return &usageError{cmd, err.Error()}
 }
 
 func flagNames(flags *pflag.FlagSet) (names []string) {
@@ -117,7 +119,7 @@ func flagNames(flags *pflag.FlagSet) (names []string) {
 }
 
 // wanted says what a flag takes that could not read its value.
-func wanted(f *pflag.Flag, err error) string {
+func expectedValue(f *pflag.Flag, err error) string {
 	switch f.Value.Type() {
 	case "int", "uint64", "intSlice":
 		return "give a whole number"
@@ -132,12 +134,12 @@ func wanted(f *pflag.Flag, err error) string {
 }
 
 // variable is the environment variable of a flag.
-func variable(flag string) string {
+func envName(flag string) string {
 	return "TROUPE_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
 // fromVariable is the annotation of flags whose value is from the environment.
-const fromVariable = "troupe_from_variable"
+const fromEnvAnnotation = "troupe_from_variable"
 
 // servicePort is what Kubernetes and Docker put into X_PORT for a service named X: for
 // one named troupe, or troupe-gossip, that is the name of a flag's variable.
@@ -148,20 +150,20 @@ var servicePort = regexp.MustCompile(`^(tcp|udp|sctp)://.+:\d+$`)
 func fromEnvironment(flags *pflag.FlagSet) error {
 	var failed error
 	flags.VisitAll(func(f *pflag.Flag) {
-		value := os.Getenv(variable(f.Name))
+		value := os.Getenv(envName(f.Name))
 		service := strings.HasSuffix(f.Name, "port") && servicePort.MatchString(value)
-		if _, none := f.Annotations[noVariable]; none || f.Changed || value == "" || failed != nil || service || f.Name == "help" || f.Name == "version" {
+		if _, none := f.Annotations[noEnvAnnotation]; none || f.Changed || value == "" || failed != nil || service || f.Name == "help" || f.Name == "version" {
 			return // images have TROUPE_VERSION
 		}
 		if err := flags.Set(f.Name, value); err != nil {
 			var wrong *pflag.InvalidValueError
 			if errors.As(err, &wrong) {
-				err = errors.New(wanted(f, wrong.Unwrap()))
+				err = errors.New(expectedValue(f, wrong.Unwrap()))
 			}
-			failed = fmt.Errorf("environment variable %s=%s: %w", variable(f.Name), terminal.Quote(value), err)
+			failed = fmt.Errorf("environment variable %s=%s: %w", envName(f.Name), terminal.Quote(value), err)
 			return
 		}
-		_ = flags.SetAnnotation(f.Name, fromVariable, nil) // the flag is there
+		_ = flags.SetAnnotation(f.Name, fromEnvAnnotation, nil) // the flag is there
 	})
 	return failed
 }
@@ -176,10 +178,10 @@ func withOrigins(flags *pflag.FlagSet, err error) error {
 		if !f.Changed || !regexp.MustCompile(`--`+f.Name+`\b[^-]`).MatchString(err.Error()+" ") {
 			return
 		}
-		if _, environment := f.Annotations[fromVariable]; environment {
-			variables = append(variables, variable(f.Name))
+		if _, environment := f.Annotations[fromEnvAnnotation]; environment {
+			variables = append(variables, envName(f.Name))
 		}
-		lines = append(lines, f.Annotations[fromFile]...)
+		lines = append(lines, f.Annotations[fromFileAnnotation]...)
 	})
 	if len(variables) > 0 {
 		err = fmt.Errorf("%w (from the environment: %s)", err, strings.Join(variables, ", "))

@@ -38,7 +38,7 @@ func TestMisuse(t *testing.T) {
 			t.Errorf("troupe %s: no error", c.words)
 			continue
 		}
-		if text := explain(err); !strings.Contains(text, c.want) || !strings.Contains(text, "\nUsage:  ") || !strings.Contains(text, " --help\n") {
+		if text := formatError(err); !strings.Contains(text, c.want) || !strings.Contains(text, "\nUsage:  ") || !strings.Contains(text, " --help\n") {
 			t.Errorf("troupe %s: %s", c.words, text)
 		}
 	}
@@ -144,7 +144,7 @@ func TestHelp(t *testing.T) {
 			t.Errorf("the first page has %d lines", n)
 		}
 	}
-	all(root())
+	all(rootCommand())
 	same, _ := command(t.Context(), "bench", "--help")
 	if out, err := command(t.Context(), "help", "bench"); err != nil || out != same {
 		t.Errorf("troupe help bench: %v\n%s", err, out)

@@ -69,12 +69,12 @@ func (d Builtin) open(ctx context.Context, job Job, t *workload.Template, r *rou
 			conns = append(conns, c)
 			pipes = append(pipes, newPipe(t, from[r.route(client)]))
 		}
-		made, err := newLoop(conns, pipes)
+		created, err := newLoop(conns, pipes)
 		if err != nil {
 			s.Close()
 			return nil, err
 		}
-		s.loops = append(s.loops, made)
+		s.loops = append(s.loops, created)
 		s.pipes = append(s.pipes, pipes...)
 	}
 	return s, nil
@@ -133,7 +133,7 @@ func (s *session) Round(ctx context.Context, limit Limit) (Outcome, error) {
 		return Outcome{}, ctx.Err()
 	}
 	if err := errors.Join(errs...); err != nil {
-		return Outcome{}, fmt.Errorf("%s at %s: %w", s.job.Workload.Name, s.job.where(), err)
+		return Outcome{}, fmt.Errorf("%s at %s: %w", s.job.Workload.Name, s.job.addresses(), err)
 	}
 	for _, h := range hists[1:] {
 		hists[0].Merge(h)
@@ -142,13 +142,13 @@ func (s *session) Round(ctx context.Context, limit Limit) (Outcome, error) {
 		Requests: progress.Load() - before,
 		Elapsed:  elapsed,
 		Latency:  latencies(hists[0]),
-		Nulls:    s.takeNulls(),
+		Nulls:    s.resetNulls(),
 	}, nil
 }
 
-func (s *session) takeNulls() (n int64) {
+func (s *session) resetNulls() (n int64) {
 	for _, p := range s.pipes {
-		n += p.takeNulls()
+		n += p.resetNulls()
 	}
 	return n
 }
@@ -173,7 +173,7 @@ func (d Builtin) Prefill(ctx context.Context, job Job, fill workload.Prefill) (O
 	}
 	var all Outcome
 	for node, primary := range job.primaries() {
-		own, err := newOwned(workload.NewSequence(size), fill.Key, job.Slots, node, endless)
+		own, err := newSlotFilter(workload.NewSequence(size), fill.Key, job.Slots, node, unlimitedDraws)
 		if err != nil {
 			return Outcome{}, err
 		}

@@ -30,7 +30,7 @@ type Job struct {
 }
 
 // where names the job's addresses for errors.
-func (j *Job) where() string {
+func (j *Job) addresses() string {
 	all := make([]string, len(j.Endpoints))
 	for i, e := range j.Endpoints {
 		all[i] = e.Addr
@@ -92,14 +92,14 @@ func latencies(h *hdrhistogram.Histogram) Latency {
 
 // quota hands out the requests of a round to the connections.
 type quota struct {
-	left     atomic.Int64
-	deadline time.Time // zero when the round is limited by requests
+	remaining atomic.Int64
+	deadline  time.Time // zero when the round is limited by requests
 }
 
 func newQuota(l Limit, now time.Time) *quota {
 	q := &quota{}
 	if l.Requests > 0 {
-		q.left.Store(l.Requests)
+		q.remaining.Store(l.Requests)
 	} else {
 		q.deadline = now.Add(l.Duration)
 	}
@@ -107,9 +107,9 @@ func newQuota(l Limit, now time.Time) *quota {
 }
 
 // take asks for n more requests. It gives all or none.
-func (q *quota) take(n int, now time.Time) bool {
+func (q *quota) reserve(n int, now time.Time) bool {
 	if q.deadline.IsZero() {
-		return q.left.Add(-int64(n)) > -int64(n)
+		return q.remaining.Add(-int64(n)) > -int64(n)
 	}
 	return now.Before(q.deadline)
 }
@@ -118,4 +118,4 @@ func (q *quota) take(n int, now time.Time) bool {
 const stallTimeout = 30 * time.Second
 
 // errQuiet says that nothing came for stallTimeout.
-var errQuiet = fmt.Errorf("not a byte for %v with requests outstanding: look at the server, or lower --clients or --pipelines", stallTimeout)
+var errStalled = fmt.Errorf("not a byte for %v with requests outstanding: look at the server, or lower --clients or --pipelines", stallTimeout)

@@ -215,15 +215,15 @@ func TestNobodyListens(t *testing.T) {
 func TestQuotaGivesNoMoreThanAsked(t *testing.T) {
 	q := newQuota(Limit{Requests: 10}, time.Now())
 	given := 0
-	for q.take(4, time.Now()) {
+	for q.reserve(4, time.Now()) {
 		given += 4
 	}
-	if given != 12 || q.take(4, time.Now()) {
+	if given != 12 || q.reserve(4, time.Now()) {
 		t.Fatalf("gave %d of 10 in fours", given)
 	}
 	now := time.Now()
 	q = newQuota(Limit{Duration: time.Second}, now)
-	if !q.take(1, now) || q.take(1, now.Add(time.Second)) {
+	if !q.reserve(1, now) || q.reserve(1, now.Add(time.Second)) {
 		t.Fatal("the deadline is not kept")
 	}
 }

@@ -45,7 +45,7 @@ func (l *goroutineLoop) run(q *quota, stop *atomic.Bool, done *atomic.Int64, h *
 
 func (l *goroutineLoop) drive(c net.Conn, p *pipe, q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrhistogram.Histogram) error {
 	buf := make([]byte, readBuffer)
-	for !stop.Load() && q.take(p.template.Requests, time.Now()) {
+	for !stop.Load() && q.reserve(p.template.Requests, time.Now()) {
 		l.mu.Lock()
 		p.begin(time.Now())
 		l.mu.Unlock()
@@ -70,7 +70,7 @@ func (l *goroutineLoop) await(c net.Conn, p *pipe, buf []byte, stop *atomic.Bool
 		now := time.Now()
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			if now.Sub(quietSince) > stallTimeout {
-				return errQuiet
+				return errStalled
 			}
 			continue
 		}

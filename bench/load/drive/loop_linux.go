@@ -100,7 +100,7 @@ func (l *epollLoop) run(q *quota, stop *atomic.Bool, done *atomic.Int64, h *hdrh
 		}
 		if n <= 0 {
 			if time.Since(quietSince) > stallTimeout {
-				return errQuiet
+				return errStalled
 			}
 			continue
 		}
@@ -139,7 +139,7 @@ func (l *epollLoop) event(e unix.EpollEvent, q *quota, done *atomic.Int64, h *hd
 func (l *epollLoop) next(i int, q *quota) error {
 	now := time.Now()
 	p := l.pipes[i]
-	if !q.take(p.template.Requests, now) {
+	if !q.reserve(p.template.Requests, now) {
 		return nil
 	}
 	l.active++

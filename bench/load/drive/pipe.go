@@ -21,7 +21,7 @@ type pipe struct {
 	buf      []byte            // this connection's copy of the template
 	unsent   []byte            // the part of buf that is still to be written
 	counter  reply.Counter
-	owed     int // replies outstanding
+	pending  int // replies outstanding
 	sentAt   time.Time
 }
 
@@ -33,7 +33,7 @@ func newPipe(t *workload.Template, s *workload.Sources) *pipe {
 func (p *pipe) begin(now time.Time) {
 	p.template.Patch(p.buf, p.sources)
 	p.unsent = p.buf
-	p.owed = p.template.Replies
+	p.pending = p.template.Replies
 	p.sentAt = now
 }
 
@@ -46,21 +46,21 @@ func (p *pipe) received(b []byte, now time.Time, h *hdrhistogram.Histogram) (req
 		return 0, false, err
 	}
 	if p.counter.Errors > 0 {
-		return 0, false, refusal(p.counter.FirstError)
+		return 0, false, errorWithHint(p.counter.FirstError)
 	}
-	if replies > p.owed {
-		return 0, false, fmt.Errorf("the server sent %d replies where %d were owed", replies, p.owed)
+	if replies > p.pending {
+		return 0, false, fmt.Errorf("the server sent %d replies where %d were owed", replies, p.pending)
 	}
 	per := p.template.Replies / p.template.Requests
-	requests = (p.template.Replies-p.owed+replies)/per - (p.template.Replies-p.owed)/per
-	p.owed -= replies
+	requests = (p.template.Replies-p.pending+replies)/per - (p.template.Replies-p.pending)/per
+	p.pending -= replies
 	if requests > 0 {
 		took := min(now.Sub(p.sentAt), highestLatency)
 		if err := h.RecordValues(max(int64(took), 1), int64(requests)); err != nil {
 			return 0, false, fmt.Errorf("recording a latency of %v: %w", took, err)
 		}
 	}
-	done = p.owed == 0
+	done = p.pending == 0
 	if done && p.counter.Partial() {
 		return 0, false, errors.New("the server sent more than was asked for")
 	}
@@ -69,7 +69,7 @@ func (p *pipe) received(b []byte, now time.Time, h *hdrhistogram.Histogram) (req
 
 // refusal is an error reply as an error that says what to do about it, where
 // that is known.
-func refusal(text string) error {
+func errorWithHint(text string) error {
 	word, _, _ := strings.Cut(text, " ")
 	hint := map[string]string{
 		"MOVED":     ": its clients must be --slot-aware",
@@ -79,7 +79,7 @@ func refusal(text string) error {
 }
 
 // takeNulls returns the null replies since the last call.
-func (p *pipe) takeNulls() int64 {
+func (p *pipe) resetNulls() int64 {
 	n := p.counter.Nulls
 	p.counter.Nulls = 0
 	return n

@@ -46,7 +46,7 @@ func (d RedisBenchmark) Open(_ context.Context, job Job) (Session, error) {
 		return nil, fmt.Errorf("no %s for --driver redis-benchmark: install redis-tools (apt-get install redis-tools) or use --driver builtin (%w)", d.Path, err)
 	}
 	if !d.Supports(job) {
-		return nil, fmt.Errorf("redis-benchmark cannot send %s to %s, which takes several commands, addresses, or a hash tag: use --driver builtin", job.Workload.Name, job.where())
+		return nil, fmt.Errorf("redis-benchmark cannot send %s to %s, which takes several commands, addresses, or a hash tag: use --driver builtin", job.Workload.Name, job.addresses())
 	}
 	return benchmarkSession{path: path, job: job}, nil
 }
@@ -75,7 +75,7 @@ func (s benchmarkSession) Round(ctx context.Context, limit Limit) (Outcome, erro
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
-		watch(ctx, cancel, s.job.Endpoints[0])
+		monitorServer(ctx, cancel, s.job.Endpoints[0])
 	}()
 	defer func() { cancel(nil); <-watched }()
 
@@ -101,7 +101,7 @@ func (s benchmarkSession) Round(ctx context.Context, limit Limit) (Outcome, erro
 }
 
 // watch ends a round whose server no longer takes connections.
-func watch(ctx context.Context, end context.CancelCauseFunc, e target.Endpoint) {
+func monitorServer(ctx context.Context, cancel context.CancelCauseFunc, e target.Endpoint) {
 	tick := time.NewTicker(alivePoll)
 	defer tick.Stop()
 	for {
@@ -115,7 +115,7 @@ func watch(ctx context.Context, end context.CancelCauseFunc, e target.Endpoint) 
 			c.Close()
 			continue
 		}
-		end(fmt.Errorf("the server went away under redis-benchmark: %w", err))
+		cancel(fmt.Errorf("the server went away under redis-benchmark: %w", err))
 		return
 	}
 }
@@ -140,11 +140,11 @@ func (s benchmarkSession) args(requests int64) ([]string, error) {
 	if s.job.Endpoints[0].Username != "" {
 		args = append(args, "--user", s.job.Endpoints[0].Username)
 	}
-	if w.Standard != "" {
+	if w.RedisBenchmarkTest != "" {
 		return append(args,
 			"-r", strconv.FormatUint(s.job.Shape.Keys, 10),
 			"-d", strconv.Itoa(s.job.Shape.ValueSize),
-			"-t", w.Standard), nil
+			"-t", w.RedisBenchmarkTest), nil
 	}
 	args = append(args, "-r", strconv.FormatUint(s.job.Shape.SpaceSize(w.Draws), 10))
 	for _, word := range w.Request[0] {
@@ -183,7 +183,7 @@ type summary struct {
 func parseBenchmark(text string) (Outcome, error) {
 	var s summary
 	for line := range strings.Lines(strings.ReplaceAll(text, "\r", "\n")) {
-		if err := s.line(strings.TrimSpace(line)); err != nil {
+		if err := s.parseLine(strings.TrimSpace(line)); err != nil {
 			return Outcome{}, err
 		}
 	}
@@ -193,40 +193,40 @@ func parseBenchmark(text string) (Outcome, error) {
 	if math.IsInf(s.rate, 1) {
 		return Outcome{}, errors.New("the round was shorter than the millisecond that it counts in: give more --requests")
 	}
-	s.latency.P999 = atShare(s.points, 0.999)
+	s.latency.P999 = percentile(s.points, 0.999)
 	return Outcome{
 		Elapsed: time.Duration(s.completed / s.rate * float64(time.Second)),
 		Latency: s.latency,
 	}, nil
 }
 
-func (s *summary) line(line string) error {
+func (s *summary) parseLine(line string) error {
 	if strings.HasPrefix(line, "Cumulative distribution") {
 		s.inCumulative = true
 	}
 	if m := completedLine.FindStringSubmatch(line); m != nil {
-		return numbers(line, m[1:], &s.completed)
+		return parseFloats(line, m[1:], &s.completed)
 	}
 	if m := throughputLine.FindStringSubmatch(line); m != nil {
-		return numbers(line, m[1:], &s.rate)
+		return parseFloats(line, m[1:], &s.rate)
 	}
 	if m := summaryLine.FindStringSubmatch(line); m != nil {
 		var p50, p99, highest float64
-		err := numbers(line, m[1:], &p50, &p99, &highest)
+		err := parseFloats(line, m[1:], &p50, &p99, &highest)
 		s.latency = Latency{P50: millis(p50), P99: millis(p99), Max: millis(highest)}
 		s.foundLatencies = err == nil
 		return err
 	}
 	if m := percentileLine.FindStringSubmatch(line); m != nil && !s.inCumulative {
 		var took, count float64
-		err := numbers(line, m[1:], &took, &count)
+		err := parseFloats(line, m[1:], &took, &count)
 		s.points = append(s.points, point{count: int64(count), latency: millis(took)})
 		return err
 	}
 	return nil
 }
 
-func numbers(line string, texts []string, into ...*float64) error {
+func parseFloats(line string, texts []string, into ...*float64) error {
 	for i, text := range texts {
 		n, err := strconv.ParseFloat(text, 64)
 		if err != nil {
@@ -241,7 +241,7 @@ func millis(ms float64) time.Duration { return time.Duration(ms * float64(time.M
 
 // atShare returns the first latency that covers a share of the requests. The
 // lines stand at fixed percentiles, so this is an upper bound within one line.
-func atShare(points []point, share float64) time.Duration {
+func percentile(points []point, share float64) time.Duration {
 	total := points[len(points)-1].count
 	for _, p := range points {
 		if float64(p.count) >= share*float64(total) {

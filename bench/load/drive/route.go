@@ -16,9 +16,9 @@ import (
 type routes struct {
 	endpoints []target.Endpoint
 	// owned makes the sources of the clients of each endpoint; nil: any keys.
-	owned []func(workload.Source) *owned
-	space workload.Space // which source owned wraps
-	dealt []int          // client → endpoint, repeated; nil: in turns
+	filters    []func(workload.Source) *slotFilter
+	space      workload.Space // which source owned wraps
+	assignment []int          // client → endpoint, repeated; nil: in turns
 }
 
 // newRoutes places the clients of a job whose requests are routed by a key, or by
@@ -37,7 +37,7 @@ func newRoutes(job *Job, key string) (*routes, error) {
 	r := &routes{space: k.Space}
 	var weights []int
 	for node, e := range job.primaries() {
-		first, err := newOwned(workload.NewSequence(job.Shape.SpaceSize(k.Space)), key, job.Slots, node, endless)
+		first, err := newSlotFilter(workload.NewSequence(job.Shape.SpaceSize(k.Space)), key, job.Slots, node, unlimitedDraws)
 		if err != nil {
 			return nil, err
 		}
@@ -46,15 +46,15 @@ func newRoutes(job *Job, key string) (*routes, error) {
 			continue // not one of so few keys is this owner's
 		}
 		r.endpoints = append(r.endpoints, e)
-		weights = append(weights, job.Slots.Owned(node))
-		r.owned = append(r.owned, func(from workload.Source) *owned {
+		weights = append(weights, job.Slots.SlotCount(node))
+		r.filters = append(r.filters, func(from workload.Source) *slotFilter {
 			o := *first
 			k, _ := workload.NewKey(key) // its buffer is not to be shared by loops
-			o.key, o.from, o.tries, o.fallback = k, from, maxDraws, fallback
+			o.key, o.source, o.tries, o.fallback = k, from, maxDraws, fallback
 			return &o
 		})
 	}
-	r.dealt = deal(job.Clients, weights)
+	r.assignment = assignClients(job.Clients, weights)
 	return r, nil
 }
 
@@ -71,29 +71,29 @@ func (j *Job) primaries() []target.Endpoint {
 // deal gives each of n clients one of several places, in proportion to their
 // weights. Each client goes where most is missing, so that any number of clients
 // in a row is spread.
-func deal(n int, weights []int) []int {
+func assignClients(n int, weights []int) []int {
 	total := 0
 	for _, w := range weights {
 		total += w
 	}
-	dealt := make([]int, n)
-	has := make([]int, len(weights))
-	for i := range dealt {
+	assigned := make([]int, n)
+	counts := make([]int, len(weights))
+	for i := range assigned {
 		best, missing := 0, 0
 		for p, w := range weights {
-			if m := w*(i+1) - has[p]*total; p == 0 || m > missing {
+			if m := w*(i+1) - counts[p]*total; p == 0 || m > missing {
 				best, missing = p, m
 			}
 		}
-		dealt[i] = best
-		has[best]++
+		assigned[i] = best
+		counts[best]++
 	}
-	return dealt
+	return assigned
 }
 
 func (r *routes) route(client int) int {
-	if r.dealt != nil {
-		return r.dealt[client]
+	if r.assignment != nil {
+		return r.assignment[client]
 	}
 	return client % len(r.endpoints)
 }
@@ -106,9 +106,9 @@ func (r *routes) sources(from *workload.Sources) []*workload.Sources {
 	all := make([]*workload.Sources, len(r.endpoints))
 	for i := range all {
 		all[i] = from
-		if r.owned != nil {
+		if r.filters != nil {
 			own := *from
-			own[r.space] = r.owned[i](from[r.space])
+			own[r.space] = r.filters[i](from[r.space])
 			all[i] = &own
 		}
 	}
@@ -120,12 +120,12 @@ const (
 	// likely ones. It is far above what an owner with a fair share needs.
 	maxDraws = 4096
 	// endless is for sequences, where every number comes.
-	endless = 1 << 62
+	unlimitedDraws = 1 << 62
 )
 
 // owned draws from another source the numbers whose keys one server owns.
-type owned struct {
-	from     workload.Source
+type slotFilter struct {
+	source   workload.Source
 	key      *workload.Key
 	slots    *target.SlotMap
 	node     int
@@ -133,30 +133,30 @@ type owned struct {
 	fallback uint64 // a number it owns
 }
 
-func newOwned(from workload.Source, key string, slots *target.SlotMap, node, tries int) (*owned, error) {
+func newSlotFilter(from workload.Source, key string, slots *target.SlotMap, node, tries int) (*slotFilter, error) {
 	k, ok := workload.NewKey(key)
 	if !ok {
 		return nil, fmt.Errorf("the key %q has no number", key)
 	}
-	return &owned{from: from, key: k, slots: slots, node: node, tries: tries}, nil
+	return &slotFilter{source: from, key: k, slots: slots, node: node, tries: tries}, nil
 }
 
 // Next implements workload.Source.
-func (o *owned) Next() uint64 {
+func (o *slotFilter) Next() uint64 {
 	for range o.tries {
-		if n := o.from.Next(); o.has(n) {
+		if n := o.source.Next(); o.accepts(n) {
 			return n
 		}
 	}
 	return o.fallback
 }
 
-func (o *owned) has(n uint64) bool { return o.slots.Primary(o.key.Of(n)) == o.node }
+func (o *slotFilter) accepts(n uint64) bool { return o.slots.Primary(o.key.Of(n)) == o.node }
 
 // count returns how many numbers below end it owns.
-func (o *owned) count(end uint64) (sum uint64) {
+func (o *slotFilter) count(end uint64) (sum uint64) {
 	for n := range end {
-		if o.has(n) {
+		if o.accepts(n) {
 			sum++
 		}
 	}
@@ -164,9 +164,9 @@ func (o *owned) count(end uint64) (sum uint64) {
 }
 
 // first returns the least number below end that it owns.
-func (o *owned) first(end uint64) (uint64, bool) {
+func (o *slotFilter) first(end uint64) (uint64, bool) {
 	for n := range end {
-		if o.has(n) {
+		if o.accepts(n) {
 			return n, true
 		}
 	}

@@ -236,12 +236,12 @@ func TestOwnedEndsOnAnUnlikelyNode(t *testing.T) {
 	job := f.job(t, "SET", true)
 	foreign := f.owner("key:000000000000")
 	node := (foreign + 1) % 3
-	o, err := newOwned(workload.NewSequence(1), job.Workload.Key, job.Slots, node, maxDraws)
+	o, err := newSlotFilter(workload.NewSequence(1), job.Workload.Key, job.Slots, node, maxDraws)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var ok bool
-	if o.fallback, ok = o.first(1000); !ok || !o.has(o.fallback) {
+	if o.fallback, ok = o.first(1000); !ok || !o.accepts(o.fallback) {
 		t.Fatal("none of a thousand keys is the node's")
 	}
 	if n := o.Next(); n != o.fallback {
@@ -251,7 +251,7 @@ func TestOwnedEndsOnAnUnlikelyNode(t *testing.T) {
 
 func TestDealIsInProportionAtEveryStep(t *testing.T) {
 	weights := []int{1, 0, 3, 2}
-	dealt := deal(600, weights)
+	dealt := assignClients(600, weights)
 	has := make([]int, len(weights))
 	for i, p := range dealt {
 		has[p]++

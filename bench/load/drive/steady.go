@@ -17,7 +17,7 @@ import (
 const (
 	// slotsEvery is how often slot-aware clients of a steady load ask who owns
 	// what. A server that forwards never tells them that they are wrong.
-	slotsEvery = 5 * time.Second
+	slotRefreshInterval = 5 * time.Second
 	// maxErrorTexts is how many different errors are kept to be shown.
 	maxErrorTexts = 8
 )
@@ -48,7 +48,7 @@ type Second struct {
 // Run keeps the load up until Duration has passed or ctx is done, and calls each
 // once a second. It returns the sum, and the first different errors.
 func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, error) {
-	r := &steady{Steady: s, second: newHistogram(), total: newHistogram()}
+	r := &steadyRun{Steady: s, second: newHistogram(), total: newHistogram()}
 	routing, err := r.newRouting(s.Jobs[0].Slots)
 	if err != nil {
 		return Second{}, nil, err
@@ -72,18 +72,18 @@ func (s *Steady) Run(ctx context.Context, each func(Second)) (Second, []string, 
 	r.report(running, each, ended)
 	cancel()
 	r.refreshing.Wait()
-	return r.sum(), r.texts, ctx.Err()
+	return r.sum(), r.errorTexts, ctx.Err()
 }
 
 // connect makes all clients. A load that cannot even begin is an error.
-func (r *steady) connect(ctx context.Context) ([]*steadyClient, error) {
+func (r *steadyRun) connect(ctx context.Context) ([]*steadyClient, error) {
 	var all []*steadyClient
 	for i := range r.Jobs[0].Clients {
-		c := r.client(i)
+		c := r.newClient(i)
 		c.reroute(r.routing.Load())
 		if err := c.dial(ctx); err != nil {
 			for _, c := range all {
-				c.hangUp()
+				c.disconnect()
 			}
 			return nil, fmt.Errorf("connection %d of %d: %w", i+1, r.Jobs[0].Clients, err)
 		}
@@ -93,85 +93,85 @@ func (r *steady) connect(ctx context.Context) ([]*steadyClient, error) {
 }
 
 // steady is a Steady under way.
-type steady struct {
+type steadyRun struct {
 	*Steady
 	begin   time.Time
 	routing atomic.Pointer[routing]
 
-	asking     sync.Mutex // held while CLUSTER SLOTS is asked for
+	refreshMu  sync.Mutex // held while CLUSTER SLOTS is asked for
 	refreshing sync.WaitGroup
 
-	mu            sync.Mutex // guards what follows
-	now, all      Second     // counts of this second and of those before it
-	second, total *hdrhistogram.Histogram
-	texts         []string
+	mu              sync.Mutex // guards what follows
+	current, totals Second     // counts of this second and of those before it
+	second, total   *hdrhistogram.Histogram
+	errorTexts      []string
 }
 
 // routing is where all clients are connected, by one answer of CLUSTER SLOTS.
 type routing struct {
-	slots *target.SlotMap // nil: plain clients
-	jobs  []*routes       // as Steady.Jobs
-	asked time.Time
+	slots     *target.SlotMap // nil: plain clients
+	jobs      []*routes       // as Steady.Jobs
+	fetchedAt time.Time
 }
 
-func (r *steady) newRouting(slots *target.SlotMap) (*routing, error) {
-	made := &routing{slots: slots, asked: time.Now()}
+func (r *steadyRun) newRouting(slots *target.SlotMap) (*routing, error) {
+	created := &routing{slots: slots, fetchedAt: time.Now()}
 	for _, job := range r.Jobs {
 		job.Slots = slots
 		routes, err := newRoutes(&job, job.Workload.Key)
 		if err != nil {
 			return nil, err
 		}
-		made.jobs = append(made.jobs, routes)
+		created.jobs = append(created.jobs, routes)
 	}
-	return made, nil
+	return created, nil
 }
 
 // refresh asks for the owners of slots, unless that was done since a moment. When
 // nobody answers, what was known stays.
-func (r *steady) refresh(ctx context.Context, since time.Time) {
-	r.asking.Lock()
-	defer r.asking.Unlock()
+func (r *steadyRun) refresh(ctx context.Context, since time.Time) {
+	r.refreshMu.Lock()
+	defer r.refreshMu.Unlock()
 	old := r.routing.Load()
-	if old.slots == nil || old.asked.After(since) {
+	if old.slots == nil || old.fetchedAt.After(since) {
 		return
 	}
 	job := r.Jobs[0]
 	job.Slots = old.slots
 	slots, err := target.AskSlots(ctx, append(slices.Clone(job.Endpoints), job.primaries()...))
 	if err == nil {
-		var made *routing
-		if made, err = r.newRouting(slots); err == nil {
-			r.routing.Store(made)
+		var created *routing
+		if created, err = r.newRouting(slots); err == nil {
+			r.routing.Store(created)
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		r.failed(0, err)
+		r.recordFailure(0, err)
 	}
 }
 
 // leastSecond is the least that is worth a line at the end: replies to the last requests come a
 // little after the last whole second.
-const leastSecond = 100 * time.Millisecond
+const minFinalInterval = 100 * time.Millisecond
 
 // report calls each once a second until the clients have ended.
-func (r *steady) report(ctx context.Context, each func(Second), ended <-chan struct{}) {
+func (r *steadyRun) report(ctx context.Context, each func(Second), done <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	asked, told := r.begin, time.Duration(0)
+	refreshed, reported := r.begin, time.Duration(0)
 	for {
 		select {
-		case <-ended:
-			if last := r.takeSecond(); last.Errors > 0 || last.Requests > 0 && (told == 0 || last.At-told > leastSecond) {
+		case <-done:
+			if last := r.finishSecond(); last.Errors > 0 || last.Requests > 0 && (reported == 0 || last.At-reported > minFinalInterval) {
 				each(last)
 			}
 			return
 		case now := <-tick.C:
-			s := r.takeSecond()
-			told = s.At
+			s := r.finishSecond()
+			reported = s.At
 			each(s)
-			if now.Sub(asked) >= slotsEvery {
-				asked = now
+			if now.Sub(refreshed) >= slotRefreshInterval {
+				refreshed = now
 				// Beside the ticks, since a server may not answer.
 				r.refreshing.Go(func() { r.refresh(ctx, now) })
 			}
@@ -180,56 +180,56 @@ func (r *steady) report(ctx context.Context, each func(Second), ended <-chan str
 }
 
 // takeSecond closes the second that runs.
-func (r *steady) takeSecond() Second {
+func (r *steadyRun) finishSecond() Second {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := r.now
+	s := r.current
 	s.At = time.Since(r.begin)
 	s.Latency = latencies(r.second)
-	r.all.Requests += s.Requests
-	r.all.Errors += s.Errors
-	r.all.Misses += s.Misses
+	r.totals.Requests += s.Requests
+	r.totals.Errors += s.Errors
+	r.totals.Misses += s.Misses
 	r.total.Merge(r.second)
 	r.second.Reset()
-	r.now = Second{}
+	r.current = Second{}
 	return s
 }
 
-func (r *steady) sum() Second {
+func (r *steadyRun) sum() Second {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := r.all
+	s := r.totals
 	s.At = time.Since(r.begin)
 	s.Latency = latencies(r.total)
 	return s
 }
 
 // answered counts the requests of one read of replies.
-func (r *steady) answered(requests, failed, misses int64, took time.Duration) {
+func (r *steadyRun) recordReplies(requests, failed, misses int64, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.now.Requests += requests
-	r.now.Errors += failed
-	r.now.Misses += misses
+	r.current.Requests += requests
+	r.current.Errors += failed
+	r.current.Misses += misses
 	took = max(1, min(took, highestLatency))
 	_ = r.second.RecordValues(int64(took), requests) // the bounds are the histogram's own
 }
 
 // unsent counts requests that were due when the load ended.
-func (r *steady) unsent(requests int64) {
+func (r *steadyRun) recordUnsent(requests int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.all.Unsent += requests
+	r.totals.Unsent += requests
 }
 
 // failed counts requests that were not answered and keeps what went wrong.
-func (r *steady) failed(requests int64, err error) {
+func (r *steadyRun) recordFailure(requests int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.now.Errors += requests
+	r.current.Errors += requests
 	what := err.Error()
 	known := func(text string) bool { return strings.HasSuffix(text, what) }
-	if len(r.texts) < maxErrorTexts && !slices.ContainsFunc(r.texts, known) {
-		r.texts = append(r.texts, fmt.Sprintf("after %.1f s: %s", time.Since(r.begin).Seconds(), what))
+	if len(r.errorTexts) < maxErrorTexts && !slices.ContainsFunc(r.errorTexts, known) {
+		r.errorTexts = append(r.errorTexts, fmt.Sprintf("after %.1f s: %s", time.Since(r.begin).Seconds(), what))
 	}
 }

@@ -18,31 +18,31 @@ const (
 	// steadyTimeout is when a client gives a pipeline up and connects anew.
 	steadyTimeout = 10 * time.Second
 	// redialAfter is how long a client waits after a failed dial.
-	redialAfter = 100 * time.Millisecond
+	redialDelay = 100 * time.Millisecond
 	// steadyBuffer is each client's for replies: there may be thousands.
 	steadyBuffer = 16 << 10
 )
 
 // steadyClient is one connection of a steady load, and its successors.
 type steadyClient struct {
-	load     *steady
-	number   int
-	job      int // index into Jobs
-	template *workload.Template
-	base     *workload.Sources // any keys
-	sources  *workload.Sources // those of the server it is connected to
-	routing  *routing          // by which it is connected
-	conn     net.Conn          // nil: not connected
-	addr     string
-	dials    int  // failed ones in a row
-	moved    bool // the server said that it is not the owner
-	counter  reply.Counter
-	buf, in  []byte
-	due      time.Time     // of the next pipeline
-	interval time.Duration // between pipelines; 0: none
+	load        *steadyRun
+	number      int
+	job         int // index into Jobs
+	template    *workload.Template
+	base        *workload.Sources // any keys
+	sources     *workload.Sources // those of the server it is connected to
+	routing     *routing          // by which it is connected
+	conn        net.Conn          // nil: not connected
+	addr        string
+	failedDials int  // failed ones in a row
+	moved       bool // the server said that it is not the owner
+	counter     reply.Counter
+	buf, in     []byte
+	due         time.Time     // of the next pipeline
+	interval    time.Duration // between pipelines; 0: none
 }
 
-func (r *steady) client(number int) *steadyClient {
+func (r *steadyRun) newClient(number int) *steadyClient {
 	n := number % len(r.Jobs)
 	job := &r.Jobs[n]
 	c := &steadyClient{
@@ -64,9 +64,9 @@ func (c *steadyClient) run(ctx context.Context) {
 	// The clients' turns are spread over the interval.
 	c.due = c.load.begin.Add(time.Duration(float64(c.interval) * float64(c.number) / float64(c.load.Jobs[0].Clients)))
 	defer func() {
-		c.hangUp()
+		c.disconnect()
 		if c.interval > 0 && ctx.Err() == nil && c.due.Before(end) {
-			c.load.unsent(int64(c.template.Requests) * int64((end.Sub(c.due)+c.interval-1)/c.interval))
+			c.load.recordUnsent(int64(c.template.Requests) * int64((end.Sub(c.due)+c.interval-1)/c.interval))
 		}
 	}()
 	for c.due.Before(end) && time.Now().Before(end) {
@@ -77,7 +77,7 @@ func (c *steadyClient) run(ctx context.Context) {
 				return
 			}
 		}
-		if ctx.Err() != nil || !c.connected(ctx) {
+		if ctx.Err() != nil || !c.ensureConnected(ctx) {
 			return
 		}
 		// A request that the servers kept from being sent in time has waited since
@@ -86,7 +86,7 @@ func (c *steadyClient) run(ctx context.Context) {
 		if late && c.interval > 0 {
 			from = c.due
 		}
-		c.pipeline(ctx, from)
+		c.sendPipeline(ctx, from)
 		c.due = c.due.Add(c.interval)
 		if c.interval == 0 {
 			c.due = time.Now()
@@ -107,7 +107,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 // connected makes the connection that the routing wants, again and again. It is
 // false when the load is over.
-func (c *steadyClient) connected(ctx context.Context) bool {
+func (c *steadyClient) ensureConnected(ctx context.Context) bool {
 	for {
 		if routing := c.load.routing.Load(); routing != c.routing {
 			c.reroute(routing)
@@ -122,10 +122,10 @@ func (c *steadyClient) connected(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		c.dials++
-		c.load.failed(1, err)
+		c.failedDials++
+		c.load.recordFailure(1, err)
 		began := time.Now()
-		if !sleep(ctx, redialAfter) || time.Since(c.load.begin) > c.load.Duration {
+		if !sleep(ctx, redialDelay) || time.Since(c.load.begin) > c.load.Duration {
 			return false
 		}
 		c.load.refresh(ctx, began)
@@ -136,7 +136,7 @@ func (c *steadyClient) dial(ctx context.Context) error {
 	e := c.endpoint()
 	conn, err := e.Dial(ctx)
 	if err == nil {
-		c.conn, c.addr, c.dials, c.counter = conn, e.Addr, 0, reply.Counter{}
+		c.conn, c.addr, c.failedDials, c.counter = conn, e.Addr, 0, reply.Counter{}
 	}
 	return err
 }
@@ -149,7 +149,7 @@ func (c *steadyClient) reroute(routing *routing) {
 	route := routes.route(c.number / len(c.load.Jobs))
 	c.sources = routes.sources(c.base)[route]
 	if c.conn != nil && routing.slots != nil && routes.endpoints[route].Addr != c.addr {
-		c.hangUp()
+		c.disconnect()
 	}
 }
 
@@ -157,10 +157,10 @@ func (c *steadyClient) reroute(routing *routing) {
 func (c *steadyClient) endpoint() target.Endpoint {
 	routes := c.routing.jobs[c.job]
 	route := routes.route(c.number / len(c.load.Jobs))
-	return routes.endpoints[(route+c.dials)%len(routes.endpoints)]
+	return routes.endpoints[(route+c.failedDials)%len(routes.endpoints)]
 }
 
-func (c *steadyClient) hangUp() {
+func (c *steadyClient) disconnect() {
 	if c.conn != nil {
 		c.conn.Close()
 		c.conn = nil
@@ -169,12 +169,12 @@ func (c *steadyClient) hangUp() {
 
 // pipeline sends one and takes its replies. What goes wrong is counted, and the
 // connection, whose state is then unknown, is given up.
-func (c *steadyClient) pipeline(ctx context.Context, from time.Time) {
+func (c *steadyClient) sendPipeline(ctx context.Context, from time.Time) {
 	began := time.Now()
 	answered, err := c.roundTrip(ctx, from)
 	if c.moved {
 		c.moved = false
-		c.hangUp()
+		c.disconnect()
 		c.load.refresh(ctx, began)
 	}
 	if err == nil {
@@ -182,11 +182,11 @@ func (c *steadyClient) pipeline(ctx context.Context, from time.Time) {
 	}
 	lost := c.template.Requests - answered
 	addr := c.addr
-	c.hangUp()
+	c.disconnect()
 	if ctx.Err() != nil {
 		return // the load was called off, and so was the request
 	}
-	c.load.failed(int64(lost), fmt.Errorf("%d requests lost at %s: %w", lost, addr, err))
+	c.load.recordFailure(int64(lost), fmt.Errorf("%d requests lost at %s: %w", lost, addr, err))
 	c.load.refresh(ctx, began)
 }
 
@@ -213,7 +213,7 @@ func (c *steadyClient) roundTrip(ctx context.Context, from time.Time) (answered 
 		}
 		requests := min(replies, c.template.Replies)/per - answered
 		answered += requests
-		c.count(requests, time.Since(from))
+		c.recordReplies(requests, time.Since(from))
 		if err != nil {
 			return answered, err
 		}
@@ -223,9 +223,9 @@ func (c *steadyClient) roundTrip(ctx context.Context, from time.Time) (answered 
 
 // count counts requests by what the counter has seen since the last time. The
 // errors of one transaction are one.
-func (c *steadyClient) count(requests int, took time.Duration) {
+func (c *steadyClient) recordReplies(requests int, took time.Duration) {
 	if text := c.counter.FirstError; text != "" {
-		c.load.failed(0, fmt.Errorf("%s at %s: %w", c.load.Jobs[c.job].Workload.Name, c.addr, refusal(text)))
+		c.load.recordFailure(0, fmt.Errorf("%s at %s: %w", c.load.Jobs[c.job].Workload.Name, c.addr, errorWithHint(text)))
 		c.moved = c.moved || strings.HasPrefix(text, "MOVED")
 		c.counter.FirstError = ""
 	}
@@ -236,6 +236,6 @@ func (c *steadyClient) count(requests int, took time.Duration) {
 	if !c.load.Jobs[c.job].Workload.MustHit {
 		misses = 0
 	}
-	c.load.answered(int64(requests), min(errs, int64(requests)), misses, took)
+	c.load.recordReplies(int64(requests), min(errs, int64(requests)), misses, took)
 	c.counter.Errors, c.counter.Nulls = 0, 0
 }

@@ -12,7 +12,7 @@ const (
 	maxLineBytes = 64 << 10
 	// maxOwed bounds the elements one reply may announce. It is far above any
 	// reply a load asks for and keeps the arithmetic away from overflow.
-	maxOwed = 1 << 32
+	maxPending = 1 << 32
 	// maxBulkBytes is Redis's own default proto-max-bulk-len.
 	maxBulkBytes = 512 << 20
 	// maxNumberDigits holds the longest length field that maxOwed allows.
@@ -33,9 +33,9 @@ type Counter struct {
 	// FirstError is the text of the first error reply, without the dash.
 	FirstError string
 
-	owed int64  // elements missing from the current top-level reply; 0 between replies
-	skip int64  // bytes missing from the current bulk, its CRLF included
-	line []byte // the beginning of a line whose end has not arrived
+	pending int64  // elements missing from the current top-level reply; 0 between replies
+	skip    int64  // bytes missing from the current bulk, its CRLF included
+	line    []byte // the beginning of a line whose end has not arrived
 }
 
 // Feed consumes p and returns how many top-level replies it completed.
@@ -48,23 +48,23 @@ func (c *Counter) Feed(p []byte) (int, error) {
 			c.skip -= n
 			p = p[n:]
 			if c.skip == 0 {
-				c.element()
+				c.finishElement()
 			}
 			continue
 		}
 		end := bytes.IndexByte(p, '\n')
 		if end < 0 {
-			return int(c.Replies - before), c.carry(p)
+			return int(c.Replies - before), c.bufferLine(p)
 		}
 		line := p[:end+1]
 		p = p[end+1:]
 		if len(c.line) > 0 {
-			if err := c.carry(line); err != nil {
+			if err := c.bufferLine(line); err != nil {
 				return int(c.Replies - before), err
 			}
 			line = c.line
 		}
-		err := c.header(line)
+		err := c.parseLine(line)
 		c.line = c.line[:0]
 		if err != nil {
 			return int(c.Replies - before), err
@@ -75,10 +75,10 @@ func (c *Counter) Feed(p []byte) (int, error) {
 
 // Partial tells whether a reply has begun that is not complete.
 func (c *Counter) Partial() bool {
-	return c.owed > 0 || c.skip > 0 || len(c.line) > 0
+	return c.pending > 0 || c.skip > 0 || len(c.line) > 0
 }
 
-func (c *Counter) carry(p []byte) error {
+func (c *Counter) bufferLine(p []byte) error {
 	if len(c.line)+len(p) > maxLineBytes {
 		return fmt.Errorf("%w: a line of more than %d bytes", ErrProtocol, maxLineBytes)
 	}
@@ -87,24 +87,24 @@ func (c *Counter) carry(p []byte) error {
 }
 
 // header takes one whole line, LF included.
-func (c *Counter) header(line []byte) error {
+func (c *Counter) parseLine(line []byte) error {
 	if len(line) < 3 || line[len(line)-2] != '\r' {
 		return fmt.Errorf("%w: %q", ErrProtocol, line)
 	}
 	body := line[1 : len(line)-2]
-	if c.owed == 0 {
-		c.owed = 1
+	if c.pending == 0 {
+		c.pending = 1
 	}
 	switch line[0] {
 	case '+', ':':
-		c.element()
+		c.finishElement()
 		return nil
 	case '-':
 		c.Errors++
 		if c.FirstError == "" {
 			c.FirstError = string(body)
 		}
-		c.element()
+		c.finishElement()
 		return nil
 	case '$':
 		return c.bulk(line, body)
@@ -115,13 +115,13 @@ func (c *Counter) header(line []byte) error {
 }
 
 func (c *Counter) bulk(line, body []byte) error {
-	n, ok := length(body)
+	n, ok := parseLength(body)
 	if !ok || n > maxBulkBytes {
 		return fmt.Errorf("%w: bulk length in %q", ErrProtocol, line)
 	}
 	if n < 0 {
 		c.Nulls++
-		c.element()
+		c.finishElement()
 		return nil
 	}
 	c.skip = n + 2
@@ -129,29 +129,29 @@ func (c *Counter) bulk(line, body []byte) error {
 }
 
 func (c *Counter) array(line, body []byte) error {
-	n, ok := length(body)
-	if !ok || c.owed+n > maxOwed {
+	n, ok := parseLength(body)
+	if !ok || c.pending+n > maxPending {
 		return fmt.Errorf("%w: array length in %q", ErrProtocol, line)
 	}
 	if n < 0 {
 		c.Nulls++
 		n = 0
 	}
-	c.owed += n
-	c.element()
+	c.pending += n
+	c.finishElement()
 	return nil
 }
 
 // element notes that one element of the current reply is complete.
-func (c *Counter) element() {
-	c.owed--
-	if c.owed == 0 {
+func (c *Counter) finishElement() {
+	c.pending--
+	if c.pending == 0 {
 		c.Replies++
 	}
 }
 
 // length reads a RESP length: -1 or a non-negative decimal.
-func length(body []byte) (int64, bool) {
+func parseLength(body []byte) (int64, bool) {
 	if len(body) == 2 && body[0] == '-' && body[1] == '1' {
 		return -1, true
 	}

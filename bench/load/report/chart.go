@@ -10,14 +10,14 @@ import (
 // The chart's measures, in units of which chartWidth are as wide as the window. A bar is
 // thick enough for its figure to stand behind it in the same line.
 const (
-	chartWidth      = 960
-	chartMargin     = 16
-	chartLabelWidth = 136
-	chartFigure     = 92 // room for the figure behind a bar
-	chartBarHeight  = 13
-	chartRowGap     = 10
-	chartHead       = 104 // title, legend and panel heads
-	chartLabelChars = 12  // of a label, which may be a whole command
+	chartWidth        = 960
+	chartMargin       = 16
+	chartLabelWidth   = 136
+	chartValueWidth   = 92 // room for the figure behind a bar
+	chartBarHeight    = 13
+	chartRowGap       = 10
+	chartHeaderHeight = 104 // title, legend and panel heads
+	chartLabelChars   = 12  // of a label, which may be a whole command
 )
 
 // bar is one rectangle and the figure behind it.
@@ -60,17 +60,17 @@ type chart struct {
 
 // panel is a column of the chart: one figure of every row.
 type panel struct {
-	head  string
-	value func(Round) float64
-	text  func(float64) string
-	ratio func(Ratios) float64
+	heading string
+	value   func(Round) float64
+	text    func(float64) string
+	ratio   func(Ratios) float64
 }
 
 func panels() []panel {
 	return []panel{
-		{"CPU µs per command", func(r Round) float64 { return r.CPUMicros }, digits, func(r Ratios) float64 { return r.CPU }},
-		{"requests a second", func(r Round) float64 { return r.OpsPerSecond }, short, func(r Ratios) float64 { return r.OpsPerSecond }},
-		{"99th percentile, ms", func(r Round) float64 { return r.P99Micros / 1000 }, digits, func(r Ratios) float64 { return r.P99 }},
+		{"CPU µs per command", func(r Round) float64 { return r.CPUMicros }, formatSignificant, func(r Ratios) float64 { return r.CPU }},
+		{"requests a second", func(r Round) float64 { return r.OpsPerSecond }, formatCompact, func(r Ratios) float64 { return r.OpsPerSecond }},
+		{"99th percentile, ms", func(r Round) float64 { return r.P99Micros / 1000 }, formatSignificant, func(r Ratios) float64 { return r.P99 }},
 	}
 }
 
@@ -96,9 +96,9 @@ func (r *Report) layout() chart {
 	for i, p := range r.Peers {
 		if i == 0 {
 			c.Subtitle += ", medians; a ratio is that of the target to the peer"
-			c.legend("target", strings.TrimSpace(r.Target.Name+" "+r.Target.Version))
+			c.addLegend("target", strings.TrimSpace(r.Target.Name+" "+r.Target.Version))
 		}
-		c.legend(peerClass(i), strings.TrimSpace(p.Name+" "+p.Version))
+		c.addLegend(peerClass(i), strings.TrimSpace(p.Name+" "+p.Version))
 	}
 	rowHeight := float64(chartRowGap + chartBarHeight*(1+len(r.Peers)))
 	for i, row := range r.Rows {
@@ -106,34 +106,34 @@ func (r *Report) layout() chart {
 		if len(name) > chartLabelChars {
 			name = append(name[:chartLabelChars-1], '…')
 		}
-		y := chartHead + float64(i)*rowHeight + chartBarHeight - 3
+		y := chartHeaderHeight + float64(i)*rowHeight + chartBarHeight - 3
 		c.Labels = append(c.Labels, label{X: chartMargin, Y: y, Text: fmt.Sprintf("%s P=%d", string(name), row.Pipeline)})
 	}
 	x, width := float64(chartMargin+chartLabelWidth), float64(chartWidth-2*chartMargin-chartLabelWidth)/float64(len(panels()))
 	for i, p := range panels() {
-		c.addPanel(p, r.Rows, x+float64(i)*width, width-chartFigure, rowHeight)
+		c.addPanel(p, r.Rows, x+float64(i)*width, width-chartValueWidth, rowHeight)
 	}
-	c.Height = chartHead + float64(len(r.Rows))*rowHeight + chartMargin
+	c.Height = chartHeaderHeight + float64(len(r.Rows))*rowHeight + chartMargin
 	return c
 }
 
 const (
-	legendLetter = 7 // about the width of a letter
-	legendGap    = 34
+	legendCharWidth = 7 // about the width of a letter
+	legendGap       = 34
 )
 
 // legend adds a name behind those that are there.
-func (c *chart) legend(class, name string) {
+func (c *chart) addLegend(class, name string) {
 	x := float64(chartMargin)
 	if n := len(c.Legend); n > 0 {
 		last := c.Legend[n-1]
-		x = last.X + legendLetter*float64(len([]rune(last.Name))) + legendGap
+		x = last.X + legendCharWidth*float64(len([]rune(last.Name))) + legendGap
 	}
 	c.Legend = append(c.Legend, legend{X: x, Class: class, Name: name})
 }
 
 func (c *chart) addPanel(p panel, rows []Row, x, width, rowHeight float64) {
-	c.Heads = append(c.Heads, label{X: x, Y: chartHead - 12, Text: p.head})
+	c.Heads = append(c.Heads, label{X: x, Y: chartHeaderHeight - 12, Text: p.heading})
 	longest := 0.0
 	for _, row := range rows {
 		longest = max(longest, p.value(row.Target.Median))
@@ -152,7 +152,7 @@ func (c *chart) addPanel(p panel, rows []Row, x, width, rowHeight float64) {
 		})
 	}
 	for i, row := range rows {
-		y := chartHead + float64(i)*rowHeight
+		y := chartHeaderHeight + float64(i)*rowHeight
 		v := p.value(row.Target.Median)
 		add(y, v, "target", p.text(v))
 		for k, peer := range row.Peers {

@@ -103,7 +103,7 @@ type Memory struct {
 type PeerFootprint struct {
 	Name string `json:"name"`
 	Footprint
-	Ratios MemoryRate `json:"ratios"`
+	Ratios MemoryRatios `json:"ratios"`
 }
 
 // Footprint is one side of a memory measurement.
@@ -117,7 +117,7 @@ type Footprint struct {
 }
 
 // MemoryRate are target to peer.
-type MemoryRate struct {
+type MemoryRatios struct {
 	RSS  float64 `json:"rss"`
 	Each float64 `json:"bytes_each"`
 }
@@ -143,19 +143,19 @@ func NewRow(workload string, pipeline int, driver string, target []Round) Row {
 
 // NewMemory computes what each of the target's things costs.
 func NewMemory(kind string, count int, target Footprint) Memory {
-	return Memory{Kind: kind, Count: count, Target: target.each(count)}
+	return Memory{Kind: kind, Count: count, Target: target.withUnitCost(count)}
 }
 
 // Add adds a peer's footprint and the ratios to it.
 func (m *Memory) Add(peer string, f Footprint) {
-	f = f.each(m.Count)
-	m.Peers = append(m.Peers, PeerFootprint{Name: peer, Footprint: f, Ratios: MemoryRate{
+	f = f.withUnitCost(m.Count)
+	m.Peers = append(m.Peers, PeerFootprint{Name: peer, Footprint: f, Ratios: MemoryRatios{
 		RSS:  ratio(m.Target.AfterBytes, f.AfterBytes),
 		Each: ratio(m.Target.EachBytes, f.EachBytes),
 	}})
 }
 
-func (f Footprint) each(count int) Footprint {
+func (f Footprint) withUnitCost(count int) Footprint {
 	if f.AfterBytes > 0 && count > 0 {
 		f.EachBytes = (f.AfterBytes - f.BeforeBytes) / float64(count)
 	}

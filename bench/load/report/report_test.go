@@ -156,7 +156,7 @@ func TestWatchIsSummedUp(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, b.String())
 		}
 	}
-	if head, line := WatchHead(), r.Watch.Total.Line(); len(head) != len(line) {
+	if head, line := WatchHeader(), r.Watch.Total.Line(); len(head) != len(line) {
 		t.Errorf("%q\n%q", head, line)
 	}
 }
@@ -197,7 +197,7 @@ func TestOutputFitsATerminal(t *testing.T) {
 
 func TestShortNumbers(t *testing.T) {
 	for v, want := range map[float64]string{0: "-", 7: "7.00", 999: "999", 1000: "1.00k", 70114: "70.1k", 999_600: "1.00M", 1234567: "1.23M"} {
-		if got := short(v); got != want {
+		if got := formatCompact(v); got != want {
 			t.Errorf("%v: %s", v, got)
 		}
 	}
@@ -205,7 +205,7 @@ func TestShortNumbers(t *testing.T) {
 
 func TestCount(t *testing.T) {
 	for v, want := range map[float64]string{0: "-", 7: "7", 999: "999", 1000: "1,000", 1234567.6: "1,234,568"} {
-		if got := count(v); got != want {
+		if got := formatCount(v); got != want {
 			t.Errorf("%v: %s", v, got)
 		}
 	}

@@ -17,7 +17,7 @@ const unknown = "-"
 func (r *Report) WriteTable(w io.Writer) error {
 	var b strings.Builder
 	if r.Watch != nil { // under its seconds, which have been shown
-		b.WriteString(strings.Join(r.Watch.lines(), "\n") + "\n")
+		b.WriteString(strings.Join(r.Watch.summaryLines(), "\n") + "\n")
 	}
 	servers := append([]Server{r.Target}, r.Peers...)
 	width := 0
@@ -32,15 +32,15 @@ func (r *Report) WriteTable(w io.Writer) error {
 		b.WriteString("interrupted: only what was finished is shown\n")
 	}
 	if len(r.Rows) > 0 && len(r.Peers) == 0 {
-		b.WriteString("\n" + align(r.aloneCells()))
+		b.WriteString("\n" + align(r.targetCells()))
 	}
 	for i := range r.Peers {
 		if len(r.Rows) > 0 {
-			b.WriteString("\n" + r.besideTable(i))
+			b.WriteString("\n" + r.comparisonTable(i))
 		}
 	}
 	if len(r.Rows) > 0 {
-		b.WriteString(legendOfRows)
+		b.WriteString(tableLegend)
 	}
 	if len(r.Memory) > 0 {
 		b.WriteString("\n" + align(r.memoryCells()))
@@ -62,7 +62,7 @@ const (
 )
 
 // legendOfRows explains the heads that are no words.
-const legendOfRows = "P: requests a client sends before it reads replies. Figures are medians.\n"
+const tableLegend = "P: requests a client sends before it reads replies. Figures are medians.\n"
 
 func (s Server) line() string {
 	line := s.Addr
@@ -97,13 +97,13 @@ func (r Row) name() string {
 }
 
 // aloneCells are all figures of the target, which has no peer.
-func (r *Report) aloneCells() [][]string {
+func (r *Report) targetCells() [][]string {
 	cells := [][]string{{"workload", "P", "ops/s", "CPU µs", "p50 ms", "p99 ms", "p99.9 ms", "RSS MiB"}}
 	for _, row := range r.Rows {
 		m := row.Target.Median
 		cells = append(cells, []string{
-			row.name(), fmt.Sprint(row.Pipeline), count(m.OpsPerSecond), figure(m.CPUMicros, 2),
-			digits(m.P50Micros / 1000), digits(m.P99Micros / 1000), digits(m.P999Micros / 1000), mebibytes(m.RSSBytes),
+			row.name(), fmt.Sprint(row.Pipeline), formatCount(m.OpsPerSecond), formatFixed(m.CPUMicros, 2),
+			formatSignificant(m.P50Micros / 1000), formatSignificant(m.P99Micros / 1000), formatSignificant(m.P999Micros / 1000), mebibytes(m.RSSBytes),
 		})
 	}
 	return cells
@@ -111,16 +111,16 @@ func (r *Report) aloneCells() [][]string {
 
 // besideTable puts the target beside a peer: three figures of each, and their ratios
 // under a head of its own.
-func (r *Report) besideTable(peer int) string {
-	figures := []string{"ops/s", "CPU µs", "p99 ms"}
-	cells := [][]string{append(append([]string{"workload", "P"}, append(figures, figures...)...), "ops/s", "CPU", "p99")}
+func (r *Report) comparisonTable(peer int) string {
+	columns := []string{"ops/s", "CPU µs", "p99 ms"}
+	cells := [][]string{append(append([]string{"workload", "P"}, append(columns, columns...)...), "ops/s", "CPU", "p99")}
 	for _, row := range r.Rows {
 		line := []string{row.name(), fmt.Sprint(row.Pipeline)}
 		p := row.Peers[peer]
 		for _, m := range []Round{row.Target.Median, p.Median} {
-			line = append(line, short(m.OpsPerSecond), digits(m.CPUMicros), digits(m.P99Micros/1000))
+			line = append(line, formatCompact(m.OpsPerSecond), formatSignificant(m.CPUMicros), formatSignificant(m.P99Micros/1000))
 		}
-		cells = append(cells, append(line, figure(p.Ratios.OpsPerSecond, 2), figure(p.Ratios.CPU, 2), figure(p.Ratios.P99, 2)))
+		cells = append(cells, append(line, formatFixed(p.Ratios.OpsPerSecond, 2), formatFixed(p.Ratios.CPU, 2), formatFixed(p.Ratios.P99, 2)))
 	}
 	text := align(cells)
 	head, _, _ := strings.Cut(text, "\n")
@@ -157,53 +157,53 @@ func (r *Report) memoryCells() [][]string {
 	line := func(m Memory, side string, f Footprint, ratio string) {
 		cells = append(cells, []string{
 			m.Kind, fmt.Sprint(m.Count), side, mebibytes(f.BeforeBytes), mebibytes(f.AfterBytes),
-			mebibytes(f.PeakBytes), figure(f.EachBytes, 1), ratio, figure(f.CPUShare*100, 2),
+			mebibytes(f.PeakBytes), formatFixed(f.EachBytes, 1), ratio, formatFixed(f.CPUShare*100, 2),
 		})
 	}
 	for _, m := range r.Memory {
 		line(m, r.Target.Name, m.Target, unknown)
 		for _, p := range m.Peers {
-			line(m, p.Name, p.Footprint, figure(p.Ratios.Each, 2))
+			line(m, p.Name, p.Footprint, formatFixed(p.Ratios.Each, 2))
 		}
 	}
 	return cells
 }
 
-func figure(v float64, digits int) string {
+func formatFixed(v float64, digits int) string {
 	if v == 0 {
 		return unknown
 	}
 	return fmt.Sprintf("%.*f", digits, v)
 }
 
-func mebibytes(bytes float64) string { return figure(bytes/(1<<20), 1) }
+func mebibytes(bytes float64) string { return formatFixed(bytes/(1<<20), 1) }
 
 // digits writes three digits that count, and all of a larger number.
-func digits(v float64) string {
+func formatSignificant(v float64) string {
 	switch {
 	case v <= 0:
 		return unknown
 	case v < 9.995:
-		return figure(v, 2)
+		return formatFixed(v, 2)
 	case v < 99.95:
-		return figure(v, 1)
+		return formatFixed(v, 1)
 	}
-	return figure(v, 0)
+	return formatFixed(v, 0)
 }
 
 // short writes a number in thousands or millions, with three digits that count.
-func short(v float64) string {
+func formatCompact(v float64) string {
 	switch {
 	case v < 999.5:
-		return digits(v)
+		return formatSignificant(v)
 	case v < 999_500:
-		return digits(v/1e3) + "k"
+		return formatSignificant(v/1e3) + "k"
 	}
-	return digits(v/1e6) + "M"
+	return formatSignificant(v/1e6) + "M"
 }
 
 // count writes a whole number in groups of three digits.
-func count(v float64) string {
+func formatCount(v float64) string {
 	if v <= 0 {
 		return unknown
 	}

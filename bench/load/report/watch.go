@@ -35,14 +35,14 @@ type WatchSecond struct {
 }
 
 // WatchHead is the line above the lines of a Watch.
-func WatchHead() string {
+func WatchHeader() string {
 	return watchCells("second", "ops", "p50 ms", "p99 ms", "max ms", "errors", "misses")
 }
 
 // Line is the second as a line below WatchHead.
 func (s WatchSecond) Line() string {
-	return watchCells(figure(s.At, 1), count(float64(s.Requests)), figure(s.P50Micros/1000, 3), figure(s.P99Micros/1000, 3),
-		figure(s.MaxMicros/1000, 3), fmt.Sprint(s.Errors), fmt.Sprint(s.Misses))
+	return watchCells(formatFixed(s.At, 1), formatCount(float64(s.Requests)), formatFixed(s.P50Micros/1000, 3), formatFixed(s.P99Micros/1000, 3),
+		formatFixed(s.MaxMicros/1000, 3), fmt.Sprint(s.Errors), fmt.Sprint(s.Misses))
 }
 
 func watchCells(at, requests, p50, p99, highest, errs, misses string) string {
@@ -50,7 +50,7 @@ func watchCells(at, requests, p50, p99, highest, errs, misses string) string {
 }
 
 // lines is the summary below the seconds, which were shown as they passed.
-func (w *Watch) lines() []string {
+func (w *Watch) summaryLines() []string {
 	all := []string{w.Total.Line() + "  total"}
 	if w.Total.Unsent > 0 {
 		all = append(all, fmt.Sprintf("%d more were due and not sent: the servers did not keep up with --rate", w.Total.Unsent))

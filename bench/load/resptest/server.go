@@ -19,7 +19,7 @@ type Server struct {
 	// Addr is its host:port.
 	Addr string
 
-	answer   func(args []string) string
+	handler  func(args []string) string
 	chunk    int
 	mu       sync.Mutex
 	commands [][]string
@@ -29,13 +29,13 @@ type Server struct {
 
 // Start serves with the given answers: whole RESP replies, "" for silence, or
 // HangUp. Answers leave in writes of at most chunk bytes; 0 sends them whole.
-func Start(t *testing.T, chunk int, answer func(args []string) string) *Server {
+func Start(t *testing.T, chunk int, handler func(args []string) string) *Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Addr: l.Addr().String(), answer: answer, chunk: chunk, conns: map[net.Conn]bool{}}
+	s := &Server{Addr: l.Addr().String(), handler: handler, chunk: chunk, conns: map[net.Conn]bool{}}
 	s.serving.Go(func() { s.accept(l) })
 	t.Cleanup(func() {
 		l.Close()
@@ -91,7 +91,7 @@ func (s *Server) serve(c net.Conn) {
 		s.mu.Lock()
 		s.commands = append(s.commands, args)
 		s.mu.Unlock()
-		text := s.answer(args)
+		text := s.handler(args)
 		if text == HangUp {
 			return
 		}

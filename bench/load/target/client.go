@@ -55,32 +55,32 @@ func (e Endpoint) Dial(ctx context.Context) (net.Conn, error) {
 }
 
 // client is a control connection: one command, one reply, rarely used.
-type client struct {
+type controlConn struct {
 	conn net.Conn
 	r    *bufio.Reader
 }
 
-func (e Endpoint) control(ctx context.Context) (*client, error) {
+func (e Endpoint) control(ctx context.Context) (*controlConn, error) {
 	c, err := e.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &client{conn: c, r: bufio.NewReader(c)}, nil
+	return &controlConn{conn: c, r: bufio.NewReader(c)}, nil
 }
 
 // do sends one command and returns the text of a status, integer or bulk reply.
-func (c *client) do(args ...string) (string, error) {
+func (c *controlConn) do(args ...string) (string, error) {
 	return roundTrip(c.conn, c.r, args)
 }
 
 // tree sends one command and returns its reply whole: a string for a status,
 // integer or bulk, nil for a null, and []any for an array.
-func (c *client) tree(args ...string) (any, error) {
+func (c *controlConn) doNested(args ...string) (any, error) {
 	if err := send(c.conn, args); err != nil {
 		return nil, err
 	}
-	v, err := readTree(c.r, 0)
-	return v, received(c.conn, args, err)
+	v, err := readValue(c.r, 0)
+	return v, finishRequest(c.conn, args, err)
 }
 
 func roundTrip(c net.Conn, r *bufio.Reader, args []string) (string, error) {
@@ -88,7 +88,7 @@ func roundTrip(c net.Conn, r *bufio.Reader, args []string) (string, error) {
 		return "", err
 	}
 	text, err := readReply(r)
-	return text, received(c, args, err)
+	return text, finishRequest(c, args, err)
 }
 
 func send(c net.Conn, args []string) error {
@@ -107,7 +107,7 @@ func send(c net.Conn, args []string) error {
 }
 
 // received ends what send began. A ReplyError leaves the connection usable.
-func received(c net.Conn, args []string, err error) error {
+func finishRequest(c net.Conn, args []string, err error) error {
 	var refused ReplyError
 	if err != nil && !errors.As(err, &refused) {
 		return fmt.Errorf("reading the reply of %s: %w", args[0], err)
@@ -116,7 +116,7 @@ func received(c net.Conn, args []string, err error) error {
 }
 
 func readReply(r *bufio.Reader) (string, error) {
-	v, err := readTree(r, maxReplyDepth)
+	v, err := readValue(r, maxReplyDepth)
 	if err != nil {
 		return "", err
 	}
@@ -134,7 +134,7 @@ const (
 	maxReplyElements = 1 << 15
 )
 
-func readTree(r *bufio.Reader, depth int) (any, error) {
+func readValue(r *bufio.Reader, depth int) (any, error) {
 	line, err := r.ReadString('\n')
 	if err != nil {
 		return nil, err
@@ -183,7 +183,7 @@ func readArray(r *bufio.Reader, line string, depth int) (any, error) {
 	}
 	all := make([]any, n)
 	for i := range all {
-		if all[i], err = readTree(r, depth+1); err != nil {
+		if all[i], err = readValue(r, depth+1); err != nil {
 			return nil, err
 		}
 	}

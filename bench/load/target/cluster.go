@@ -17,7 +17,7 @@ const (
 	clusterNodes = 3
 	// clusterStart is how long its nodes may take to know each other: a few
 	// rounds of gossip, one a second.
-	clusterStart = 30 * time.Second
+	clusterStartTimeout = 30 * time.Second
 )
 
 // StartCluster starts a Redis Cluster of three nodes without replicas or
@@ -30,10 +30,10 @@ func StartCluster(ctx context.Context, name, binary string, maxClients int) (*St
 		return nil, err
 	}
 	s := &Started{}
-	if err := s.redis(path, clusterNodes, maxClients, true); err != nil {
+	if err := s.startRedis(path, clusterNodes, maxClients, true); err != nil {
 		return nil, err
 	}
-	if err := s.form(ctx); err != nil {
+	if err := s.formCluster(ctx); err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
 	if err := s.attach(ctx, name); err != nil {
@@ -43,10 +43,10 @@ func StartCluster(ctx context.Context, name, binary string, maxClients int) (*St
 }
 
 // form makes one cluster of the nodes.
-func (s *Started) form(ctx context.Context) error {
+func (s *Started) formCluster(ctx context.Context) error {
 	first := s.programs[0]
 	for i, p := range s.programs {
-		if err := p.answers(ctx); err != nil {
+		if err := p.waitForPing(ctx); err != nil {
 			return err
 		}
 		add := []string{"CLUSTER", "ADDSLOTS"}
@@ -59,21 +59,21 @@ func (s *Started) form(ctx context.Context) error {
 			if err != nil {
 				return fmt.Errorf("address %q: %w", first.addr, err)
 			}
-			commands = append(commands, []string{"CLUSTER", "MEET", host, port, first.bus})
+			commands = append(commands, []string{"CLUSTER", "MEET", host, port, first.busPort})
 		}
-		if err := p.commands(ctx, commands); err != nil {
+		if err := p.runCommands(ctx, commands); err != nil {
 			return err
 		}
 	}
-	return s.agree(ctx, clusterNodes, clusterStart)
+	return s.waitForAgreement(ctx, clusterNodes, clusterStartTimeout)
 }
 
 // agree waits until every process says that the cluster is well and that all
 // slots are owned by so many of its members.
-func (s *Started) agree(ctx context.Context, primaries int, limit time.Duration) error {
+func (s *Started) waitForAgreement(ctx context.Context, primaries int, limit time.Duration) error {
 	for _, p := range s.programs {
 		err := p.await(ctx, limit, func(ctx context.Context) error {
-			c, addr, err := Endpoint{Addr: p.addr}.atSlots(ctx)
+			c, addr, err := Endpoint{Addr: p.addr}.dialClusterMode(ctx)
 			if err != nil {
 				return err
 			}

@@ -22,7 +22,7 @@ type Group struct {
 	Servers []*Server
 	// Silent are members that the others name but that did not answer. What they
 	// cost is missing.
-	Silent []string
+	Unreachable []string
 }
 
 // AttachGroup connects to the servers at the endpoints and to all other members
@@ -48,12 +48,12 @@ func AttachGroup(ctx context.Context, name string, endpoints []Endpoint, pid int
 	}
 	for _, addr := range others {
 		e := Endpoint{Addr: addr, Username: endpoints[0].Username, Password: endpoints[0].Password}
-		if g.knows(addr) {
+		if g.contains(addr) {
 			continue
 		}
 		s, err := Attach(ctx, name, e, 0)
 		if err != nil {
-			g.Silent = append(g.Silent, addr)
+			g.Unreachable = append(g.Unreachable, addr)
 			continue
 		}
 		g.add(s)
@@ -76,8 +76,8 @@ func (g *Group) add(s *Server) {
 	g.Servers = append(g.Servers, s)
 }
 
-func (g *Group) knows(addr string) bool {
-	return slices.Contains(g.Silent, addr) ||
+func (g *Group) contains(addr string) bool {
+	return slices.Contains(g.Unreachable, addr) ||
 		slices.ContainsFunc(g.Servers, func(s *Server) bool { return s.Addr == addr })
 }
 
@@ -173,12 +173,12 @@ func (g *Group) KeysOf(ctx context.Context, args []string) ([]string, error) {
 		return nil, err
 	}
 	defer c.conn.Close()
-	answer, err := c.tree(append([]string{"COMMAND", "GETKEYS"}, args...)...)
+	reply, err := c.doNested(append([]string{"COMMAND", "GETKEYS"}, args...)...)
 	var refused ReplyError
 	if errors.As(err, &refused) {
 		return nil, nil
 	}
-	all, _ := answer.([]any)
+	all, _ := reply.([]any)
 	var keys []string
 	for _, v := range all {
 		if key, ok := v.(string); ok {

@@ -66,8 +66,8 @@ func TestMembersThatGetNoLoadAreCounted(t *testing.T) {
 	if g.Addr() != a.Addr || g.Version() != "redis 1, redis 2" || len(g.Servers) != 3 || g.Source() != SourceInfo {
 		t.Fatalf("%+v", g)
 	}
-	if !slices.Equal(g.Silent, []string{"127.0.0.1:1"}) {
-		t.Errorf("silent: %q", g.Silent)
+	if !slices.Equal(g.Unreachable, []string{"127.0.0.1:1"}) {
+		t.Errorf("silent: %q", g.Unreachable)
 	}
 	to, err := g.Meter()
 	if err != nil || g.CPU(make([]Meter, 3), to).Seconds() != 21 {
@@ -130,8 +130,8 @@ func TestParseSlots(t *testing.T) {
 	if err != nil || !slices.Equal(m.Nodes, []string{"10.0.0.1:1", "asked:2"}) {
 		t.Fatalf("%v %v", m, err)
 	}
-	if m.Owned(0) != 100+383 || m.Owned(1) != slot.Count-483 {
-		t.Fatalf("%d and %d slots", m.Owned(0), m.Owned(1))
+	if m.SlotCount(0) != 100+383 || m.SlotCount(1) != slot.Count-483 {
+		t.Fatalf("%d and %d slots", m.SlotCount(0), m.SlotCount(1))
 	}
 	if m.Primary([]byte("123456789")) != 1 { // slot 12739
 		t.Fatal("a key is at the wrong node")
@@ -147,11 +147,11 @@ func TestParseSlots(t *testing.T) {
 		"has no port":                               []any{[]any{"0", "1", []any{"a", nil}}},
 		"address \"asked\": address asked: missing": []any{[]any{"0", "1", node(nil, "1")}},
 	} {
-		asked := "asked:7"
+		queriedAddr := "asked:7"
 		if strings.HasPrefix(want, "address") {
-			asked = "asked"
+			queriedAddr = "asked"
 		}
-		if _, err := parseSlots(bad, asked); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := parseSlots(bad, queriedAddr); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
 		}
 	}
@@ -183,13 +183,13 @@ func TestClusterIsFormedMeasuredAndEnds(t *testing.T) {
 		t.Fatalf("%v %v", m, err)
 	}
 	for i := range m.Nodes {
-		if n := m.Owned(i); n < slot.Count/3 || n > slot.Count/3+1 {
+		if n := m.SlotCount(i); n < slot.Count/3 || n > slot.Count/3+1 {
 			t.Errorf("node %d owns %d slots", i, n)
 		}
 	}
 	one := group(t, c.Endpoints[:1])
-	if len(one.Servers) != 3 || len(one.Silent) > 0 {
-		t.Errorf("one node makes %d known, and %q", len(one.Servers), one.Silent)
+	if len(one.Servers) != 3 || len(one.Unreachable) > 0 {
+		t.Errorf("one node makes %d known, and %q", len(one.Servers), one.Unreachable)
 	}
 	if err := c.Stop(); err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ type Launch struct {
 
 // nodesStart is how long the nodes may take to find each other and to share the
 // shards, for each of them.
-const nodesStart = 30 * time.Second
+const nodeStartTimeout = 30 * time.Second
 
 // StartNodes starts a cluster of n nodes on free ports of the loopback and
 // attaches to it once each of them owns slots and every one knows.
@@ -40,11 +40,11 @@ func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, er
 			return nil, errors.Join(err, s.Stop())
 		}
 	}
-	if limit := nodesStart * time.Duration(n); n > 1 {
-		if err := s.agree(ctx, n, limit); err != nil {
+	if limit := nodeStartTimeout * time.Duration(n); n > 1 {
+		if err := s.waitForAgreement(ctx, n, limit); err != nil {
 			return nil, errors.Join(err, s.Stop())
 		}
-		if err := s.settle(ctx, limit); err != nil {
+		if err := s.waitForStableSlots(ctx, limit); err != nil {
 			return nil, errors.Join(err, s.Stop())
 		}
 	}
@@ -56,11 +56,11 @@ func StartNodes(ctx context.Context, name string, l Launch, n int) (*Started, er
 
 // quiet is how long no slot may have changed its owner for all to be where they stay: of
 // shards that are empty many move in a second.
-const quiet = 2 * time.Second
+const slotStablePeriod = 2 * time.Second
 
 // settle waits until all nodes have said for a while that each slot has the same owner.
 // Else clients that asked for the owners would soon be wrong about them.
-func (s *Started) settle(ctx context.Context, limit time.Duration) error {
+func (s *Started) waitForStableSlots(ctx context.Context, limit time.Duration) error {
 	var last *SlotMap
 	var since time.Time
 	return s.programs[0].await(ctx, limit, func(ctx context.Context) error {
@@ -73,7 +73,7 @@ func (s *Started) settle(ctx context.Context, limit time.Duration) error {
 				last, since = m, time.Now()
 			}
 		}
-		if time.Since(since) < quiet {
+		if time.Since(since) < slotStablePeriod {
 			return errors.New("slots are still moving")
 		}
 		return nil
@@ -82,7 +82,7 @@ func (s *Started) settle(ctx context.Context, limit time.Duration) error {
 
 // launch starts the next node. It may serve nobody before the others are there.
 func (s *Started) launch(l Launch, ports, join []string) error {
-	dir, err := temporary()
+	dir, err := makeTempDir()
 	if err != nil {
 		return err
 	}

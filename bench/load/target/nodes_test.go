@@ -66,7 +66,7 @@ func serveNode(c net.Conn, place string) {
 	defer c.Close()
 	r := bufio.NewReader(c)
 	for {
-		v, err := readTree(r, 0)
+		v, err := readValue(r, 0)
 		if err != nil {
 			return
 		}
@@ -130,8 +130,8 @@ func TestNodesOfAnyProgramAreStartedAndEnd(t *testing.T) {
 	if len(s.Servers) != 3 || len(s.Endpoints) != 3 {
 		t.Errorf("%+v", s.Group)
 	}
-	if m, err := s.Slots(context.Background()); err != nil || m.Owned(0) != 1 || m.Owned(1) != 1 {
-		t.Errorf("the nodes are said to be ready while slots move: %v, %v", m.owned, err)
+	if m, err := s.Slots(context.Background()); err != nil || m.SlotCount(0) != 1 || m.SlotCount(1) != 1 {
+		t.Errorf("the nodes are said to be ready while slots move: %v, %v", m.slotCounts, err)
 	}
 	join := ""
 	for i, p := range s.programs {

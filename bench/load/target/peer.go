@@ -26,7 +26,7 @@ func (s *Started) Stop() error {
 func (s *Started) attach(ctx context.Context, name string) error {
 	var endpoints []Endpoint
 	for _, p := range s.programs {
-		if err := p.answers(ctx); err != nil {
+		if err := p.waitForPing(ctx); err != nil {
 			return err
 		}
 		endpoints = append(endpoints, Endpoint{Addr: p.addr})
@@ -44,7 +44,7 @@ func StartPeer(ctx context.Context, name, binary string, maxClients int) (*Start
 		return nil, err
 	}
 	s := &Started{}
-	if err := s.redis(path, 1, maxClients, false); err != nil {
+	if err := s.startRedis(path, 1, maxClients, false); err != nil {
 		return nil, err
 	}
 	if err := s.attach(ctx, name); err != nil {
@@ -62,14 +62,14 @@ func findRedis(binary string) (string, error) {
 }
 
 // redis starts n servers, which as members of a cluster get a second port.
-func (s *Started) redis(path string, n, maxClients int, cluster bool) error {
+func (s *Started) startRedis(path string, n, maxClients int, cluster bool) error {
 	ports, err := freePorts(2 * n)
 	if err != nil {
 		return err
 	}
 	for i := range n {
 		port, bus := ports[2*i], ports[2*i+1]
-		dir, err := temporary()
+		dir, err := makeTempDir()
 		if err != nil {
 			return errors.Join(err, stopAll(s.programs))
 		}
@@ -82,7 +82,7 @@ func (s *Started) redis(path string, n, maxClients int, cluster bool) error {
 		if err != nil {
 			return errors.Join(err, stopAll(s.programs))
 		}
-		p.bus = bus
+		p.busPort = bus
 		s.programs = append(s.programs, p)
 	}
 	return nil

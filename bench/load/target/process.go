@@ -136,7 +136,7 @@ func statusKiB(status []byte, name string) int64 {
 }
 
 // holdsPort tells whether the process has a socket that listens on the port.
-func (p process) holdsPort(port string) bool {
+func (p process) listensOn(port string) bool {
 	want, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
 		return false
@@ -181,7 +181,7 @@ func listeners(table string, port uint64) []string {
 }
 
 // here tells whether a host name or address is one of this machine's.
-func here(host string) bool {
+func isLocalHost(host string) bool {
 	addrs, err := net.LookupHost(host)
 	if err != nil {
 		return false

@@ -20,28 +20,28 @@ import (
 
 const (
 	// programStart is how long a server with nothing to load may take to answer.
-	programStart = 10 * time.Second
+	programStartTimeout = 10 * time.Second
 	// programStop is how long it may take to end on SIGTERM with nothing to save.
 	// A node of a cluster hands its shards over first.
-	programStop = 20 * time.Second
+	programStopTimeout = 20 * time.Second
 	// programPoll is how often a first answer is looked for.
-	programPoll = 20 * time.Millisecond
+	programPollInterval = 20 * time.Millisecond
 )
 
 // program is a server process that this one started, with a temporary directory
 // of its own.
 type program struct {
-	what   string // how errors call it
-	addr   string // where it serves clients
-	bus    string // the port where the others of its cluster reach it
-	cmd    *exec.Cmd
-	dir    string
-	output bytes.Buffer
-	ended  chan struct{} // closed once the process has ended; output is whole then
+	kind    string // how errors call it
+	addr    string // where it serves clients
+	busPort string // the port where the others of its cluster reach it
+	cmd     *exec.Cmd
+	dir     string
+	output  bytes.Buffer
+	exited  chan struct{} // closed once the process has ended; output is whole then
 }
 
 // temporary makes a directory for a program.
-func temporary() (string, error) {
+func makeTempDir() (string, error) {
 	dir, err := os.MkdirTemp("", "troupe-bench-")
 	if err != nil {
 		return "", fmt.Errorf("making a server's directory: %w", err)
@@ -50,8 +50,8 @@ func temporary() (string, error) {
 }
 
 // start starts a server that is to listen at addr. dir is removed by stop.
-func start(what, addr, dir, path string, args ...string) (*program, error) {
-	p := &program{what: what, addr: addr, dir: dir, ended: make(chan struct{})}
+func start(kind, addr, dir, path string, args ...string) (*program, error) {
+	p := &program{kind: kind, addr: addr, dir: dir, exited: make(chan struct{})}
 	p.cmd = exec.Command(path, args...)
 	p.cmd.Env = environment()
 	p.cmd.Stdout, p.cmd.Stderr = &p.output, &p.output
@@ -59,7 +59,7 @@ func start(what, addr, dir, path string, args ...string) (*program, error) {
 		return nil, errors.Join(fmt.Errorf("starting %s: %w", path, err), os.RemoveAll(dir))
 	}
 	go func() {
-		defer close(p.ended)
+		defer close(p.exited)
 		// The exit status of a server that is told to end says nothing more
 		// than its output, which await reports when it ends too early.
 		_ = p.cmd.Wait()
@@ -93,18 +93,18 @@ func (p *program) await(ctx context.Context, limit time.Duration, ready func(con
 			return nil
 		}
 		select {
-		case <-p.ended:
-			return fmt.Errorf("the %s %s ended at once: %s", p.what, p.cmd.Path, bytes.TrimSpace(p.output.Bytes()))
+		case <-p.exited:
+			return fmt.Errorf("the %s %s ended at once: %s", p.kind, p.cmd.Path, bytes.TrimSpace(p.output.Bytes()))
 		case <-ctx.Done():
-			return fmt.Errorf("the %s %s was not ready within %v: %w", p.what, p.cmd.Path, limit, err)
-		case <-time.After(programPoll):
+			return fmt.Errorf("the %s %s was not ready within %v: %w", p.kind, p.cmd.Path, limit, err)
+		case <-time.After(programPollInterval):
 		}
 	}
 }
 
 // answers is ready once the process serves connections.
-func (p *program) answers(ctx context.Context) error {
-	return p.await(ctx, programStart, func(ctx context.Context) error {
+func (p *program) waitForPing(ctx context.Context) error {
+	return p.await(ctx, programStartTimeout, func(ctx context.Context) error {
 		c, err := Endpoint{Addr: p.addr}.control(ctx)
 		if err != nil {
 			return err
@@ -116,7 +116,7 @@ func (p *program) answers(ctx context.Context) error {
 }
 
 // commands sends commands of which none may be refused.
-func (p *program) commands(ctx context.Context, all [][]string) error {
+func (p *program) runCommands(ctx context.Context, all [][]string) error {
 	c, err := Endpoint{Addr: p.addr}.control(ctx)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (p *program) commands(ctx context.Context, all [][]string) error {
 	defer c.conn.Close()
 	for _, args := range all {
 		if _, err := c.do(args...); err != nil {
-			return fmt.Errorf("%s at the %s %s: %w", strings.Join(args[:2], " "), p.what, p.addr, err)
+			return fmt.Errorf("%s at the %s %s: %w", strings.Join(args[:2], " "), p.kind, p.addr, err)
 		}
 	}
 	return nil
@@ -137,10 +137,10 @@ func (p *program) stop() error {
 		err = nil
 	}
 	select {
-	case <-p.ended:
-	case <-time.After(programStop):
-		err = errors.Join(fmt.Errorf("the %s did not end within %v of SIGTERM and was killed", p.what, programStop), p.cmd.Process.Kill())
-		<-p.ended
+	case <-p.exited:
+	case <-time.After(programStopTimeout):
+		err = errors.Join(fmt.Errorf("the %s did not end within %v of SIGTERM and was killed", p.kind, programStopTimeout), p.cmd.Process.Kill())
+		<-p.exited
 	}
 	return errors.Join(err, os.RemoveAll(p.dir))
 }

@@ -26,7 +26,7 @@ type Server struct {
 	PID     int    // of the process on this machine; 0 when out of reach
 	Source  string // one of the Source constants
 
-	control *client
+	control *controlConn
 	proc    process
 	id      string // INFO's run_id, which is the process's own; "" if it has none
 	replica bool   // a copy of another server, which refuses writes
@@ -39,7 +39,7 @@ func Attach(ctx context.Context, role string, e Endpoint, pid int) (*Server, err
 		return nil, err
 	}
 	s := &Server{Endpoint: e, Role: role, control: control}
-	if err := s.learn(pid); err != nil {
+	if err := s.identify(pid); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (s *Server) Close() { s.control.conn.Close() }
 // troupeVersion begins the version of a node of Troupe.
 const troupeVersion = "troupe "
 
-func (s *Server) learn(pid int) error {
+func (s *Server) identify(pid int) error {
 	_, err := s.control.do("PING")
 	if err != nil && strings.HasPrefix(err.Error(), "NOAUTH") {
 		return fmt.Errorf("%s wants a password: give it with --pass", s.Addr)
@@ -70,15 +70,15 @@ func (s *Server) learn(pid int) error {
 	}
 	s.id, s.replica = info["run_id"], info["role"] == "slave"
 	if pid != 0 {
-		return s.use(pid)
+		return s.usePID(pid)
 	}
 	host, port, err := net.SplitHostPort(s.Addr)
 	if err != nil {
 		return fmt.Errorf("address %q: %w", s.Addr, err)
 	}
-	said, err := strconv.Atoi(info["process_id"])
-	if err == nil && here(host) && procOf(said).holdsPort(port) {
-		return s.use(said)
+	reportedPID, err := strconv.Atoi(info["process_id"])
+	if err == nil && isLocalHost(host) && procOf(reportedPID).listensOn(port) {
+		return s.usePID(reportedPID)
 	}
 	s.Source = SourceNone
 	if info["used_cpu_user"] != "" {
@@ -87,7 +87,7 @@ func (s *Server) learn(pid int) error {
 	return nil
 }
 
-func (s *Server) use(pid int) error {
+func (s *Server) usePID(pid int) error {
 	p := procOf(pid)
 	if _, err := p.cpu(); err != nil {
 		return fmt.Errorf("process %d cannot be measured: %w; give the pid of the server on this machine, or leave --target-pid out", pid, err)
@@ -137,7 +137,7 @@ func (s *Server) Flush() error {
 }
 
 // Alive makes one round trip on a connection of its own.
-func (s *Server) Alive(ctx context.Context) error {
+func (s *Server) Ping(ctx context.Context) error {
 	c, err := s.Endpoint.control(ctx)
 	if err != nil {
 		return err

@@ -18,18 +18,18 @@ type SlotMap struct {
 	// Nodes are the addresses of the owners, in the order of their first slots.
 	Nodes []string
 
-	primary [slot.Count]uint16 // an index into Nodes
-	owned   []int              // slots of each of Nodes
+	primary    [slot.Count]uint16 // an index into Nodes
+	slotCounts []int              // slots of each of Nodes
 }
 
 // noOwner marks a slot while a map is read.
-const noOwner = 1<<16 - 1
+const unassigned = 1<<16 - 1
 
 // Owner returns the index in Nodes of the server that owns a key.
 func (m *SlotMap) Primary(key []byte) int { return int(m.primary[slot.Of(key)]) }
 
 // Owned returns how many slots a server owns.
-func (m *SlotMap) Owned(node int) int { return m.owned[node] }
+func (m *SlotMap) SlotCount(node int) int { return m.slotCounts[node] }
 
 func (m *SlotMap) equal(o *SlotMap) bool {
 	return slices.Equal(m.Nodes, o.Nodes) && m.primary == o.primary
@@ -37,7 +37,7 @@ func (m *SlotMap) equal(o *SlotMap) bool {
 
 // Slots asks the server which server owns which slot.
 func (e Endpoint) Slots(ctx context.Context) (*SlotMap, error) {
-	c, addr, err := e.atSlots(ctx)
+	c, addr, err := e.dialClusterMode(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -48,12 +48,12 @@ func (e Endpoint) Slots(ctx context.Context) (*SlotMap, error) {
 
 // atSlots connects to where the server says who owns which slot, and returns the address.
 // A node of Troupe does that at another port, which is one of its settings.
-func (e Endpoint) atSlots(ctx context.Context) (*client, string, error) {
+func (e Endpoint) dialClusterMode(ctx context.Context) (*controlConn, string, error) {
 	c, err := e.control(ctx)
 	if err != nil {
 		return nil, "", err
 	}
-	v, err := c.tree("CONFIG", "GET", "slots-port")
+	v, err := c.doNested("CONFIG", "GET", "slots-port")
 	var refused ReplyError
 	if err != nil && !errors.As(err, &refused) {
 		c.conn.Close()
@@ -70,8 +70,8 @@ func (e Endpoint) atSlots(ctx context.Context) (*client, string, error) {
 	return c, e.Addr, err
 }
 
-func (c *client) slots(addr string) (*SlotMap, error) {
-	reply, err := c.tree("CLUSTER", "SLOTS")
+func (c *controlConn) slots(addr string) (*SlotMap, error) {
+	reply, err := c.doNested("CLUSTER", "SLOTS")
 	if err != nil {
 		return nil, fmt.Errorf("CLUSTER SLOTS at %s: %w", addr, err)
 	}
@@ -84,54 +84,54 @@ func (c *client) slots(addr string) (*SlotMap, error) {
 
 // parseSlots reads [[first, last, [host, port, …], replica…]…]. A server that
 // does not know its own host leaves it empty and means the one it was asked at.
-func parseSlots(reply any, asked string) (*SlotMap, error) {
+func parseSlots(reply any, queriedAddr string) (*SlotMap, error) {
 	ranges, ok := reply.([]any)
 	if !ok {
 		return nil, fmt.Errorf("%.60v is no list of ranges", reply)
 	}
 	m := &SlotMap{}
 	for s := range m.primary {
-		m.primary[s] = noOwner
+		m.primary[s] = unassigned
 	}
 	for _, r := range ranges {
-		first, last, addr, err := parseRange(r, asked)
+		first, last, addr, err := parseRange(r, queriedAddr)
 		if err != nil {
 			return nil, err
 		}
-		node := m.node(addr)
+		node := m.nodeIndex(addr)
 		for s := first; s <= last; s++ {
-			if m.primary[s] == noOwner {
-				m.owned[node]++
+			if m.primary[s] == unassigned {
+				m.slotCounts[node]++
 			}
 			m.primary[s] = uint16(node)
 		}
 	}
 	for s, o := range m.primary {
-		if o == noOwner {
+		if o == unassigned {
 			return nil, fmt.Errorf("nobody owns slot %d: is the cluster whole?", s)
 		}
 	}
 	return m, nil
 }
 
-func (m *SlotMap) node(addr string) int {
+func (m *SlotMap) nodeIndex(addr string) int {
 	for i, n := range m.Nodes {
 		if n == addr {
 			return i
 		}
 	}
 	m.Nodes = append(m.Nodes, addr)
-	m.owned = append(m.owned, 0)
+	m.slotCounts = append(m.slotCounts, 0)
 	return len(m.Nodes) - 1
 }
 
-func parseRange(r any, asked string) (first, last int, addr string, err error) {
+func parseRange(r any, queriedAddr string) (first, last int, addr string, err error) {
 	fields, ok := r.([]any)
 	if !ok || len(fields) < 3 {
 		return 0, 0, "", fmt.Errorf("%.60v is no range with an owner", r)
 	}
-	first, errFirst := number(fields[0])
-	last, errLast := number(fields[1])
+	first, errFirst := parseInt(fields[0])
+	last, errLast := parseInt(fields[1])
 	if errFirst != nil || errLast != nil || first < 0 || last < first || last >= slot.Count {
 		return 0, 0, "", fmt.Errorf("%v to %v is no range of slots", fields[0], fields[1])
 	}
@@ -145,14 +145,14 @@ func parseRange(r any, asked string) (first, last int, addr string, err error) {
 		return 0, 0, "", fmt.Errorf("%.60v has no port", fields[2])
 	}
 	if host == "" || host == "?" {
-		if host, _, err = net.SplitHostPort(asked); err != nil {
-			return 0, 0, "", fmt.Errorf("address %q: %w", asked, err)
+		if host, _, err = net.SplitHostPort(queriedAddr); err != nil {
+			return 0, 0, "", fmt.Errorf("address %q: %w", queriedAddr, err)
 		}
 	}
 	return first, last, net.JoinHostPort(host, port), nil
 }
 
-func number(v any) (int, error) {
+func parseInt(v any) (int, error) {
 	text, ok := v.(string)
 	if !ok {
 		return 0, fmt.Errorf("%v is no number", v)
@@ -168,7 +168,7 @@ func (s *Server) members() ([]string, error) {
 	var refused ReplyError
 	switch {
 	case errors.As(err, &refused) && strings.HasPrefix(s.Version, troupeVersion):
-		return s.control.nodes()
+		return s.control.troupeMembers()
 	case errors.As(err, &refused):
 		return nil, nil
 	}
@@ -205,7 +205,7 @@ func parseMember(line string) (addr string, ok bool) {
 }
 
 // nodes is members at a port of Troupe where no Redis Cluster is to be seen.
-func (c *client) nodes() (all []string, err error) {
+func (c *controlConn) troupeMembers() (all []string, err error) {
 	text, err := c.do("TROUPE", "STATUS")
 	if err != nil {
 		return nil, fmt.Errorf("TROUPE STATUS: %w", err)

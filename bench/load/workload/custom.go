@@ -19,7 +19,7 @@ func Custom(text string, shape Shape) (Workload, error) {
 	if len(args) == 0 {
 		return Workload{}, fmt.Errorf("the command %q: give its name and arguments, such as 'LRANGE mylist 0 9'", text)
 	}
-	w := Workload{Name: strings.Join(strings.Fields(text), " "), About: "a command of your own"}
+	w := Workload{Name: strings.Join(strings.Fields(text), " "), Description: "a command of your own"}
 	request := make([]string, len(args))
 	for i, word := range args {
 		request[i] = string(word)
@@ -27,7 +27,7 @@ func Custom(text string, shape Shape) (Workload, error) {
 			w.Key = request[i]
 		}
 	}
-	w.Request = one(request...)
+	w.Request = singleCommand(request...)
 	fill := Fill(shape)
 	w.Prefill = &fill
 	return w, nil

@@ -35,7 +35,7 @@ const (
 )
 
 // spot is one placeholder's place in the buffer.
-type spot struct {
+type placeholder struct {
 	offset int
 	space  Space
 	repeat bool // the same number again that stood in this request before
@@ -51,7 +51,7 @@ type Template struct {
 	// Replies is the number of top-level replies that Bytes will draw.
 	Replies int
 
-	spots []spot
+	placeholders []placeholder
 }
 
 // Compile encodes pipeline copies of a request, which is one command or (for a
@@ -63,16 +63,16 @@ func Compile(request [][]string, pipeline int) *Template {
 		for _, args := range request {
 			t.Bytes = appendCommand(t.Bytes, args)
 		}
-		t.findSpots(from)
+		t.findPlaceholders(from)
 	}
 	return t
 }
 
 // findSpots notes the placeholders of the request that begins at from, and
 // writes zeros over them.
-func (t *Template) findSpots(from int) {
+func (t *Template) findPlaceholders(from int) {
 	text := string(t.Bytes[from:])
-	var met [spaces]bool
+	var seen [spaces]bool
 	for at := 0; ; {
 		i := strings.Index(text[at:], "__rand_")
 		if i < 0 {
@@ -84,8 +84,8 @@ func (t *Template) findSpots(from int) {
 			at++
 			continue
 		}
-		t.spots = append(t.spots, spot{offset: from + at, space: space, repeat: met[space]})
-		met[space] = space == TagSpace || space == SameSpace
+		t.placeholders = append(t.placeholders, placeholder{offset: from + at, space: space, repeat: seen[space]})
+		seen[space] = space == TagSpace || space == SameSpace
 		copy(t.Bytes[from+at:], strings.Repeat("0", DigitCount))
 		at += DigitCount
 	}
@@ -127,7 +127,7 @@ type Sources [spaces]Source
 // Patch writes fresh numbers into buf, a copy of t.Bytes.
 func (t *Template) Patch(buf []byte, from *Sources) {
 	var last [spaces]uint64
-	for _, s := range t.spots {
+	for _, s := range t.placeholders {
 		if !s.repeat {
 			last[s.space] = from[s.space].Next()
 		}

@@ -84,7 +84,7 @@ type Workload struct {
 	// Name is what --workloads and the table call it.
 	Name string
 	// About is one phrase for the help text.
-	About string
+	Description string
 	// Request is one request: one command, or all commands of a transaction.
 	Request [][]string
 	// Key is the word of Request by which a slot-aware client finds the owner. It
@@ -100,7 +100,7 @@ type Workload struct {
 	// Slow says that a request takes milliseconds, so that one client keeps a server busy.
 	Slow bool
 	// Standard is redis-benchmark's name (-t) of the same load; "" if it has none.
-	Standard string
+	RedisBenchmarkTest string
 	// Draws is the space the random numbers of Request come from.
 	Draws Space
 }
@@ -109,7 +109,7 @@ type Workload struct {
 func Names() []string { return namesOf(suite(Shape{Keys: 1, Collections: 1})) }
 
 // TypeNames lists the workloads that compare what each type of value costs.
-func TypeNames() []string { return namesOf(types(Shape{Keys: 1, Collections: 1}, false)) }
+func TypeNames() []string { return namesOf(typeWorkloads(Shape{Keys: 1, Collections: 1}, false)) }
 
 func namesOf(all []Workload) []string {
 	names := make([]string, len(all))
@@ -121,7 +121,7 @@ func namesOf(all []Workload) []string {
 
 // ByName returns the workload for a shape. Names are case-insensitive.
 func ByName(name string, shape Shape) (Workload, error) {
-	for _, w := range append(suite(shape), types(shape, slices.Contains(TypeNames(), strings.ToUpper(name)))...) {
+	for _, w := range append(suite(shape), typeWorkloads(shape, slices.Contains(TypeNames(), strings.ToUpper(name)))...) {
 		if strings.EqualFold(w.Name, name) {
 			return w, nil
 		}
@@ -132,7 +132,7 @@ func ByName(name string, shape Shape) (Workload, error) {
 // WithTags returns the workload in the form that a server takes which wants all
 // keys of a request in one slot. Workloads of one key are as they were.
 func (w Workload) WithTags(shape Shape) Workload {
-	for _, t := range taggedKeys(shape.Value()) {
+	for _, t := range taggedWorkloads(shape.Value()) {
 		if t.Name == w.Name {
 			return t
 		}
@@ -144,25 +144,25 @@ func (w Workload) WithTags(shape Shape) Workload {
 // value, for the memory measurement.
 func Fill(shape Shape) Prefill {
 	const key = "key:" + KeyPlaceholder
-	return Prefill{Request: one("SET", key, shape.Value()), Over: KeySpace, Key: key}
+	return Prefill{Request: singleCommand("SET", key, shape.Value()), Over: KeySpace, Key: key}
 }
 
 func suite(shape Shape) []Workload {
 	value := shape.Value()
 	keys := Fill(shape)
 	single := []Workload{
-		{Name: "GET", About: "read one key", Request: one("GET", "key:"+KeyPlaceholder), Prefill: &keys, MustHit: true, Standard: "get"},
-		{Name: "SET", About: "write one key", Request: one("SET", "key:"+KeyPlaceholder, value), Standard: "set"},
-		{Name: "INCR", About: "count one key up", Request: one("INCR", "counter:"+KeyPlaceholder), Standard: "incr"},
-		{Name: "LPUSH", About: "push one value", Request: one("LPUSH", "mylist:"+CollectionPlaceholder, value), Standard: "lpush", Draws: CollectionSpace},
-		{Name: "HSET", About: "write one field", Request: one("HSET", "myhash:"+CollectionPlaceholder, "element:"+KeyPlaceholder, value), Standard: "hset"},
-		{Name: "ZADD", About: "score one member", Request: one("ZADD", "myzset:"+CollectionPlaceholder, KeyPlaceholder, "element:"+KeyPlaceholder), Standard: "zadd"},
-		{Name: "SADD", About: "add one member", Request: one("SADD", "myset:"+CollectionPlaceholder, "element:"+KeyPlaceholder), Standard: "sadd"},
+		{Name: "GET", Description: "read one key", Request: singleCommand("GET", "key:"+KeyPlaceholder), Prefill: &keys, MustHit: true, RedisBenchmarkTest: "get"},
+		{Name: "SET", Description: "write one key", Request: singleCommand("SET", "key:"+KeyPlaceholder, value), RedisBenchmarkTest: "set"},
+		{Name: "INCR", Description: "count one key up", Request: singleCommand("INCR", "counter:"+KeyPlaceholder), RedisBenchmarkTest: "incr"},
+		{Name: "LPUSH", Description: "push one value", Request: singleCommand("LPUSH", "mylist:"+CollectionPlaceholder, value), RedisBenchmarkTest: "lpush", Draws: CollectionSpace},
+		{Name: "HSET", Description: "write one field", Request: singleCommand("HSET", "myhash:"+CollectionPlaceholder, "element:"+KeyPlaceholder, value), RedisBenchmarkTest: "hset"},
+		{Name: "ZADD", Description: "score one member", Request: singleCommand("ZADD", "myzset:"+CollectionPlaceholder, KeyPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "zadd"},
+		{Name: "SADD", Description: "add one member", Request: singleCommand("SADD", "myset:"+CollectionPlaceholder, "element:"+KeyPlaceholder), RedisBenchmarkTest: "sadd"},
 	}
 	for i := range single {
 		single[i].Key = single[i].Request[0][1]
 	}
-	return append(single, severalKeys(value, &keys)...)
+	return append(single, multiKeyWorkloads(value, &keys)...)
 }
 
-func one(args ...string) [][]string { return [][]string{args} }
+func singleCommand(args ...string) [][]string { return [][]string{args} }

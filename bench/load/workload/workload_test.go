@@ -131,7 +131,7 @@ func TestEveryWorkloadIsWellFormed(t *testing.T) {
 		if w.MustHit && w.Prefill == nil {
 			t.Errorf("%s must hit what nobody wrote", name)
 		}
-		if w.About == "" {
+		if w.Description == "" {
 			t.Errorf("%s says nothing about itself", name)
 		}
 	}
