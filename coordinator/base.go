@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
@@ -58,11 +58,11 @@ func New(env *saga.Env, base Runtime) *Coordinators {
 // host is the participant.Host of a node, or of a process of another one that it has taken over.
 type participantHost struct {
 	n           *Coordinators
-	incarnation directory.IncarnationID // 0: the node's own
+	incarnation topology.IncarnationID // 0: the node's own
 }
 
 // Self implements participant.Host.
-func (h participantHost) Self() directory.IncarnationID {
+func (h participantHost) Self() topology.IncarnationID {
 	return cmp.Or(h.incarnation, h.n.env.Incarnation())
 }
 
@@ -78,7 +78,7 @@ func (h participantHost) Prefetch(id engine.SagaID, work []engine.Work) int {
 func (h participantHost) SendResponse(a *engine.SagaResponse) { h.n.sendResponse(a, h.Self()) }
 
 // Ask implements participant.Host.
-func (h participantHost) SendQuery(to directory.IncarnationID, o *engine.SagaRequest) {
+func (h participantHost) SendQuery(to topology.IncarnationID, o *engine.SagaRequest) {
 	if m, _ := h.n.env.Topology.Load().Successor(to); m != nil {
 		o.Now = h.n.runtime.Now()
 		h.n.sendRequest(nil, m.Number, to, o)
@@ -86,7 +86,7 @@ func (h participantHost) SendQuery(to directory.IncarnationID, o *engine.SagaReq
 }
 
 // Standing implements participant.Host.
-func (h participantHost) Status(p directory.IncarnationID) participant.Status {
+func (h participantHost) Status(p topology.IncarnationID) participant.Status {
 	d := h.n.env.Topology.Load()
 	if m := d.ByIncarnation(p); m != nil || !d.IncarnationEnded(p) {
 		return h.memberStatus(d, m)
@@ -95,13 +95,13 @@ func (h participantHost) Status(p directory.IncarnationID) participant.Status {
 }
 
 // Heir implements participant.Host.
-func (h participantHost) Successor(p directory.IncarnationID) (directory.IncarnationID, participant.Status) {
+func (h participantHost) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
 	d := h.n.env.Topology.Load()
 	m, as := d.Successor(p)
 	switch {
 	case m == nil:
 		return p, h.Status(p)
-	case m.State == directory.Down && d.CanFailOver(m.Number): // another node is about to take it over
+	case m.State == topology.Down && d.CanFailOver(m.Number): // another node is about to take it over
 		return as, participant.Unreachable
 	}
 	return as, h.memberStatus(d, m)
@@ -110,20 +110,20 @@ func (h participantHost) Successor(p directory.IncarnationID) (directory.Incarna
 // Missing implements participant.Host.
 func (h participantHost) AnyMemberMissing() bool {
 	d := h.n.env.Topology.Load()
-	return slices.ContainsFunc(d.Members, func(m directory.Member) bool { return h.memberStatus(d, &m) != participant.Up })
+	return slices.ContainsFunc(d.Members, func(m topology.Member) bool { return h.memberStatus(d, &m) != participant.Up })
 }
 
 // Log implements participant.Host.
 func (h participantHost) Log() *changelog.Log { return h.n.runtime.Log() }
 
 // standing tells what is known of a member's process; nil: the directory does not know it yet.
-func (h participantHost) memberStatus(d *directory.Topology, m *directory.Member) participant.Status {
+func (h participantHost) memberStatus(d *topology.Topology, m *topology.Member) participant.Status {
 	switch {
 	case m == nil:
 		return participant.Unreachable
 	case m.Number == d.Self:
 		return participant.Up
-	case m.State == directory.Down:
+	case m.State == topology.Down:
 		return participant.Down
 	case partitioned(h.n.peers, m.Number):
 		return participant.Partitioned

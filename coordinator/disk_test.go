@@ -3,7 +3,7 @@ package coordinator
 import (
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -25,16 +25,16 @@ func onDisk(r *rig) *keyspace.Keyspace {
 func TestKept(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		kept directory.StoredShard
-		now  directory.Assignment
+		kept topology.StoredShard
+		now  topology.Assignment
 		keys int // -1: the shard is elsewhere
 	}{
-		{"under the last epoch", directory.StoredShard{Epoch: 4}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
-		{"the disk missed some epochs", directory.StoredShard{Epoch: 2}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
-		{"older than the shard's time here", directory.StoredShard{Epoch: 1}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
-		{"brought by a move", directory.StoredShard{MoveID: 7}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 4, SourceMoveID: 7}, 2},
-		{"by another one", directory.StoredShard{MoveID: 6}, directory.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
-		{"moved away", directory.StoredShard{Epoch: 4}, directory.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
+		{"under the last epoch", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+		{"the disk missed some epochs", topology.StoredShard{Epoch: 2}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 2}, 2},
+		{"older than the shard's time here", topology.StoredShard{Epoch: 1}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
+		{"brought by a move", topology.StoredShard{MoveID: 7}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 4, SourceMoveID: 7}, 2},
+		{"by another one", topology.StoredShard{MoveID: 6}, topology.Assignment{Primary: 1, Epoch: 5, SinceEpoch: 5}, 0},
+		{"moved away", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := &following{rig: newRig(t, 1)}
@@ -45,13 +45,13 @@ func TestKept(t *testing.T) {
 				}
 				return k
 			}
-			r.d = directory.Topology{
+			r.d = topology.Topology{
 				Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
-				Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
+				Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
 			}
-			r.next(func(d *directory.Topology) { d.Assignments = []directory.Assignment{c.now} })
+			r.next(func(d *topology.Topology) { d.Assignments = []topology.Assignment{c.now} })
 			r.is(c.keys >= 0, 5, c.keys)
-			r.to(directory.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // it was lost elsewhere
+			r.to(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // it was lost elsewhere
 			r.is(true, 7, 0)
 		})
 	}
@@ -61,7 +61,7 @@ func TestKept(t *testing.T) {
 func TestKeptIsMissing(t *testing.T) {
 	r := newFollowing(t, theirs)
 	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } }) // the shard reads it
-	r.to(directory.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
+	r.to(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
 	r.is(false, 0, 0)
 }
 
@@ -70,8 +70,8 @@ func TestKeptByWhoWasGivenUp(t *testing.T) {
 	r := newFollowing(t, ours)
 	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } }) // the shard reads it
 	r.put()
-	r.next(func(d *directory.Topology) {
-		d.Self, d.Assignments[0] = 0, directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
+	r.next(func(d *topology.Topology) {
+		d.Self, d.Assignments[0] = 0, topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6}
 	})
 	r.on(0, func(e *engine.Engine) {
 		if e.Closed() || e.KS.Len(0) != 1 {

@@ -1,11 +1,11 @@
 package coordinator
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // Driver is an event loop that drives sagas, which then need no actor. Their messages to
@@ -13,7 +13,7 @@ import (
 // is called on the loop only, Post on any goroutine.
 type Driver interface {
 	// Order sends an order to the participant at another node; false: there is no connection.
-	SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool
+	SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool
 	// Post makes the loop run f, even if the client has gone.
 	Post(f func())
 	// Done takes the reply to a call, on the loop. out is valid during the call.
@@ -33,7 +33,7 @@ type loopState struct {
 	// Memory.
 	ticketBuf []uint64
 	ownCall   saga.Call
-	args      words.List
+	args      argbuf.List
 	out       reply.Writer
 }
 

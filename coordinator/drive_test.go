@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -17,10 +17,10 @@ type loop struct {
 	done   bool
 }
 
-func (*loop) SendRequest(directory.MemberNumber, *engine.SagaRequest) bool { return false }
-func (l *loop) Post(f func())                                              { l.posted <- f }
-func (l *loop) IsLoop(any) bool                                            { return false }
-func (l *loop) Done(_ uint64, out []byte)                                  { l.out, l.done = append(l.out[:0], out...), true }
+func (*loop) SendRequest(topology.MemberNumber, *engine.SagaRequest) bool { return false }
+func (l *loop) Post(f func())                                             { l.posted <- f }
+func (l *loop) IsLoop(any) bool                                           { return false }
+func (l *loop) Done(_ uint64, out []byte)                                 { l.out, l.done = append(l.out[:0], out...), true }
 
 // drive runs a call as a saga that this goroutine drives.
 func (r *rig) drive(l *loop, call *saga.Call) string {

@@ -4,20 +4,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // thirdIs makes the third member of a peer rig up or down.
-func thirdIs(r *rig, state directory.State) {
-	r.change(func(d *directory.Topology) { d.Members[2].State = state })
+func thirdIs(r *rig, state topology.State) {
+	r.change(func(d *topology.Topology) { d.Members[2].State = state })
 }
 
 // preparing returns a node whose saga has just asked two others to prepare. done is closed when it has its reply.
 func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, done chan struct{}) {
 	for range 20 {
 		r, p := newPeerRig(t)
-		thirdIs(r, directory.Up)
+		thirdIs(r, topology.Up)
 		done := make(chan struct{})
 		r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
 		for runs = nil; len(runs) < 2; {
@@ -79,7 +79,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 func vote(r *rig, runs []*engine.SagaRequest) {
 	for i, run := range runs {
 		r.sagas.HandleResponse(&engine.SagaResponse{
-			Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: directory.IncarnationID(i + 2),
+			Kind: engine.ResponseRan, Saga: run.Saga, Attempt: run.Attempt, Round: 1, From: topology.IncarnationID(i + 2),
 			Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true,
 		})
 	}
@@ -89,7 +89,7 @@ func vote(r *rig, runs []*engine.SagaRequest) {
 // the order before it. Eras must not go on then, as it would forget what the first will ask for.
 func TestErasWaitUntilKept(t *testing.T) {
 	r, p, runs, done := preparing(t)
-	thirdIs(r, directory.Down)
+	thirdIs(r, topology.Down)
 	vote(r, runs)
 	<-done
 	committed := engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2}
@@ -116,7 +116,7 @@ func TestErasWaitUntilKept(t *testing.T) {
 // and must not be told to forget that: the other may not know it yet.
 func TestOutcomeInDoubtIsKept(t *testing.T) {
 	r, p := newPeerRig(t)
-	thirdIs(r, directory.Up)
+	thirdIs(r, topology.Up)
 	done := make(chan struct{})
 	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
 	var runs []*engine.SagaRequest

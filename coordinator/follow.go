@@ -3,7 +3,7 @@ package coordinator
 import (
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/migrate"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -14,7 +14,7 @@ import (
 // Kept is the data of a shard that the node's disk has from its last process. Options.Kept returns it once, to the owner
 // of the shard's mailbox, and then nothing.
 type RecoveredShard struct {
-	directory.StoredShard
+	topology.StoredShard
 	Data *keyspace.Keyspace
 	Txns *RecoveredTxns // what sagas have prepared there, nil: the log has none
 }
@@ -22,7 +22,7 @@ type RecoveredShard struct {
 // Follow takes a directory, opens the shards that are this node's, under their epochs,
 // and closes all others. It returns false, and does nothing, if d is not newer than the
 // last one. Calls must not overlap.
-func (n *Node) ApplyTopology(d *directory.Topology) bool {
+func (n *Node) ApplyTopology(d *topology.Topology) bool {
 	before := n.Env.Topology.Load()
 	if !n.Env.Topology.Advance(d) {
 		return false
@@ -64,16 +64,16 @@ func (n *Node) ApplyTopology(d *directory.Topology) bool {
 
 // elsewhere returns the owner as a Handle names it: a shard without an owner is not on
 // this node either.
-func remotePrimary(primary directory.MemberNumber) directory.MemberNumber {
+func remotePrimary(primary topology.MemberNumber) topology.MemberNumber {
 	if primary == 0 {
-		return directory.MaxMembers
+		return topology.MaxMembers
 	}
 	return primary
 }
 
 // arrival tells how a shard comes to this node.
 type shardArrival struct {
-	directory.Assignment
+	topology.Assignment
 	first     bool            // the node had no shards before, but its disk may have this one's data
 	preloaded bool            // it has the data of a file, with which its node has founded the cluster
 	promoted  *RecoveredState // of the process that it is taken over from; nil: it is not
@@ -165,7 +165,7 @@ func countKeys(e *engine.Engine) {
 
 // leave closes a shard that another node has, and frees its data piece by piece, unless that was handed over, and is of use for a
 // copy. It sets the owner again, as an enter may have run since Follow did.
-func (n *Node) closeShard(h *shard.Handle, e *engine.Engine, primary directory.MemberNumber, handed bool) {
+func (n *Node) closeShard(h *shard.Handle, e *engine.Engine, primary topology.MemberNumber, handed bool) {
 	h.SetRemotePrimary(primary)
 	if recovered := n.claimRecovered(h.Index); recovered.Data != nil { // which has moved away before the last process ended
 		defer recovered.Txns.ShardDone(h.Index)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
@@ -15,26 +15,26 @@ import (
 // following is a node whose only shard goes through states of the catalog.
 type following struct {
 	*rig
-	d directory.Topology
+	d topology.Topology
 }
 
 // newFollowing returns node 1, which knows of node 2 and of the shard as it is at p.
-func newFollowing(t *testing.T, p directory.Assignment) *following {
+func newFollowing(t *testing.T, p topology.Assignment) *following {
 	r := &following{rig: newRig(t, 1)}
-	r.d = directory.Topology{
+	r.d = topology.Topology{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
-		Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
+		Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
 	}
-	r.next(func(d *directory.Topology) { d.Assignments = []directory.Assignment{p} })
+	r.next(func(d *topology.Topology) { d.Assignments = []topology.Assignment{p} })
 	return r
 }
 
 // next makes the node follow the next directory.
-func (r *following) next(f func(d *directory.Topology)) {
+func (r *following) next(f func(d *topology.Topology)) {
 	d := r.d
 	d.Epoch++
-	d.Members = append([]directory.Member(nil), d.Members...)
-	d.Assignments = append([]directory.Assignment(nil), d.Assignments...)
+	d.Members = append([]topology.Member(nil), d.Members...)
+	d.Assignments = append([]topology.Assignment(nil), d.Assignments...)
 	f(&d)
 	r.d = d
 	if !r.node.ApplyTopology(&d) || r.node.ApplyTopology(&d) {
@@ -42,8 +42,8 @@ func (r *following) next(f func(d *directory.Topology)) {
 	}
 }
 
-func (r *following) to(p directory.Assignment) {
-	r.next(func(d *directory.Topology) { d.Assignments[0] = p })
+func (r *following) to(p topology.Assignment) {
+	r.next(func(d *topology.Topology) { d.Assignments[0] = p })
 }
 
 // is checks whether the shard serves, and with how many keys.
@@ -67,8 +67,8 @@ func (r *following) put() {
 }
 
 var (
-	ours   = directory.Assignment{Primary: 1, Epoch: 5}
-	theirs = directory.Assignment{Primary: 2, Epoch: 5}
+	ours   = topology.Assignment{Primary: 1, Epoch: 5}
+	theirs = topology.Assignment{Primary: 2, Epoch: 5}
 )
 
 // What stays here keeps its data, also while it moves away and if that is given up.
@@ -76,11 +76,11 @@ func TestPlaceStays(t *testing.T) {
 	r := newFollowing(t, ours)
 	r.put()
 	r.is(true, 5, 1)
-	r.to(directory.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7})
+	r.to(topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7})
 	r.is(true, 5, 1)
 	r.to(ours)
 	r.is(true, 5, 1)
-	r.to(directory.Assignment{Primary: 2, Epoch: 6})
+	r.to(topology.Assignment{Primary: 2, Epoch: 6})
 	r.is(false, 0, 0)
 }
 
@@ -114,23 +114,23 @@ func (r *following) take(move uint64, chunks [][]byte) {
 // What has moved here opens with what has come; not at all if some of it is missing;
 // and empty if it was lost meanwhile, which the catalog knows.
 func TestPlaceArrives(t *testing.T) {
-	moving := directory.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7}
+	moving := topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7}
 	all := chunks(t, 7)
 	for _, c := range []struct {
 		name   string
 		chunks [][]byte
-		then   func(d *directory.Topology)
+		then   func(d *topology.Topology)
 		open   bool
 		keys   int
 	}{
-		{"all", all, func(d *directory.Topology) {}, true, 1},
-		{"and the source has left", all, func(d *directory.Topology) { d.Members = d.Members[:1] }, true, 1},
-		{"and the source was started again meanwhile", all, func(d *directory.Topology) { d.Members[1].Incarnation = 2 }, true, 1},
-		{"partial", all[:len(all)-1], func(d *directory.Topology) {}, false, 0},
-		{"nothing", nil, func(d *directory.Topology) {}, false, 0},
-		{"another move", all, func(d *directory.Topology) { d.Assignments[0].SourceMoveID = 8 }, false, 0},
-		{"lost, and perhaps written to after the move", all, func(d *directory.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
-		{"an empty one is lost", nil, func(d *directory.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
+		{"all", all, func(d *topology.Topology) {}, true, 1},
+		{"and the source has left", all, func(d *topology.Topology) { d.Members = d.Members[:1] }, true, 1},
+		{"and the source was started again meanwhile", all, func(d *topology.Topology) { d.Members[1].Incarnation = 2 }, true, 1},
+		{"partial", all[:len(all)-1], func(d *topology.Topology) {}, false, 0},
+		{"nothing", nil, func(d *topology.Topology) {}, false, 0},
+		{"another move", all, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 8 }, false, 0},
+		{"lost, and perhaps written to after the move", all, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
+		{"an empty one is lost", nil, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newFollowing(t, theirs)
@@ -138,8 +138,8 @@ func TestPlaceArrives(t *testing.T) {
 			r.to(moving)
 			r.take(7, c.chunks)
 			r.is(false, 0, 0)
-			r.next(func(d *directory.Topology) {
-				d.Assignments[0] = directory.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}
+			r.next(func(d *topology.Topology) {
+				d.Assignments[0] = topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}
 				c.then(d)
 			})
 			r.is(c.open, 6, c.keys)
@@ -147,9 +147,9 @@ func TestPlaceArrives(t *testing.T) {
 				t.Errorf("it is said to have %d keys", n)
 			}
 			// And if it has been elsewhere, and was lost there.
-			r.to(directory.Assignment{Primary: 2, Epoch: 7})
+			r.to(topology.Assignment{Primary: 2, Epoch: 7})
 			r.is(false, 0, 0)
-			r.to(directory.Assignment{Primary: 1, Epoch: 8, LostAt: 10})
+			r.to(topology.Assignment{Primary: 1, Epoch: 8, LostAt: 10})
 			r.is(true, 8, 0)
 		})
 	}
@@ -160,14 +160,14 @@ func TestPlaceArrives(t *testing.T) {
 func TestPlaceKeepsNothingOld(t *testing.T) {
 	r := newFollowing(t, ours)
 	r.put()
-	r.to(directory.Assignment{Primary: 1, Epoch: 8, LostAt: 10, LostKeys: 3})
+	r.to(topology.Assignment{Primary: 1, Epoch: 8, LostAt: 10, LostKeys: 3})
 	r.is(true, 8, 0)
 	r.put()
 	r.is(true, 8, 1)
 }
 
 // quick makes the node follow several directories before its shard runs once.
-func (r *following) quick(list ...directory.Assignment) {
+func (r *following) quick(list ...topology.Assignment) {
 	r.t.Helper()
 	h := r.node.Env.Shards[0]
 	for !h.Mailbox.TryLock() {
@@ -182,13 +182,13 @@ func (r *following) quick(list ...directory.Assignment) {
 // A shard that is late to follow does in the end what the newest directory asks for,
 // and never serves under an epoch that is over.
 func TestPlaceInQuickTurns(t *testing.T) {
-	here := func(epoch uint64) directory.Assignment {
-		return directory.Assignment{Primary: 1, Epoch: epoch, LostAt: int64(epoch)}
+	here := func(epoch uint64) topology.Assignment {
+		return topology.Assignment{Primary: 1, Epoch: epoch, LostAt: int64(epoch)}
 	}
-	there := func(epoch uint64) directory.Assignment {
-		return directory.Assignment{Primary: 2, Epoch: epoch, LostAt: int64(epoch)}
+	there := func(epoch uint64) topology.Assignment {
+		return topology.Assignment{Primary: 2, Epoch: epoch, LostAt: int64(epoch)}
 	}
-	for _, first := range []directory.Assignment{ours, theirs} {
+	for _, first := range []topology.Assignment{ours, theirs} {
 		r := newFollowing(t, first)
 		if first == ours {
 			r.put()
@@ -207,9 +207,9 @@ func TestPlaceInQuickTurns(t *testing.T) {
 	}
 	// What a move has brought is of no use once the shard is elsewhere again.
 	r := newFollowing(t, theirs)
-	r.to(directory.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7})
+	r.to(topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7})
 	r.take(7, chunks(t, 7))
-	r.quick(directory.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, there(7))
+	r.quick(topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, there(7))
 	r.is(false, 0, 0)
 	r.on(0, func(e *engine.Engine) {
 		if e.Importing(7) || e.Epoch() == 6 {
@@ -222,16 +222,16 @@ func TestPlaceInQuickTurns(t *testing.T) {
 func TestLogUsesPatches(t *testing.T) {
 	log := changelog.New()
 	r := &following{rig: newLoggingRig(t, 1, log)}
-	r.d = directory.Topology{
-		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []directory.Assignment{{Primary: 1, Epoch: 1}},
-		Members: []directory.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},
+	r.d = topology.Topology{
+		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []topology.Assignment{{Primary: 1, Epoch: 1}},
+		Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},
 	}
 	set := func(field int) uint64 {
 		before := log.Last()
 		r.submit(r.call(fields("EXEC"), []string{"HSET", "h", strconv.Itoa(field), strings.Repeat("x", 60)}))
 		return log.Last() - before
 	}
-	r.next(func(d *directory.Topology) {})
+	r.next(func(d *topology.Topology) {})
 	for field := range 100 {
 		set(field)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -17,7 +17,7 @@ type byHand struct {
 	last engine.SagaRequest
 }
 
-func (h *byHand) SendRequest(to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (h *byHand) SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	h.last = *o
 	return h.r.sagas.sendRequest(nil, to, p, o)
 }
@@ -25,7 +25,7 @@ func (*byHand) Post(func())                   {}
 func (*byHand) Blocked(*saga.Blocked)         {}
 func (*byHand) Reply(*reply.Writer, []func()) {}
 
-func (h *byHand) says(from directory.IncarnationID, a engine.SagaResponse) {
+func (h *byHand) says(from topology.IncarnationID, a engine.SagaResponse) {
 	a.Saga, a.Attempt, a.From = h.last.Saga, h.last.Attempt, from
 	h.HandleResponse(&a)
 }
@@ -42,7 +42,7 @@ func (h *byHand) ticks() uint32 {
 }
 
 // change makes the rig's node follow a changed directory.
-func (r *rig) change(f func(*directory.Topology)) {
+func (r *rig) change(f func(*topology.Topology)) {
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	f(&d)
@@ -52,10 +52,10 @@ func (r *rig) change(f func(*directory.Topology)) {
 // preparedThree returns a saga that has asked three other nodes to prepare.
 func preparedThree(t *testing.T) (*byHand, *fakePeers) {
 	r, p := newPeerRig(t)
-	r.change(func(d *directory.Topology) {
-		d.Members[2].State, d.LastIncarnationID = directory.Up, 4
-		d.Members = append(d.Members, directory.Member{Number: 4, IncarnationID: 4})
-		d.Assignments[nowhere] = directory.Assignment{Primary: 4, Epoch: 1}
+	r.change(func(d *topology.Topology) {
+		d.Members[2].State, d.LastIncarnationID = topology.Up, 4
+		d.Members = append(d.Members, topology.Member{Number: 4, IncarnationID: 4})
+		d.Assignments[nowhere] = topology.Assignment{Primary: 4, Epoch: 1}
 	})
 	h := &byHand{r: r}
 	h.Coordinator = r.node.Env.NewCoordinator(sagaOf(1, 1), r.call([]string{"MSET", r.nameAt(there), "1", r.nameAt(down), "2", r.nameAt(nowhere), "3"}), h, nil)
@@ -64,7 +64,7 @@ func preparedThree(t *testing.T) (*byHand, *fakePeers) {
 }
 
 func (h *byHand) allVote() {
-	for from := range directory.IncarnationID(3) {
+	for from := range topology.IncarnationID(3) {
 		h.says(from+2, engine.SagaResponse{Kind: engine.ResponseRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true})
 	}
 }
@@ -75,7 +75,7 @@ func TestErasWaitForTheLastOfThree(t *testing.T) {
 	h.allVote()
 	h.says(3, engine.SagaResponse{Kind: engine.ResponseCommitted})
 	h.says(4, engine.SagaResponse{Kind: engine.ResponseCommitted})
-	h.r.change(func(d *directory.Topology) { d.Members[1].State, d.Members[2].State = directory.Down, directory.Down })
+	h.r.change(func(d *topology.Topology) { d.Members[1].State, d.Members[2].State = topology.Down, topology.Down })
 	if eras := h.ticks(); eras > 1 {
 		t.Fatalf("%d eras have passed: 4 forgets what 2 will ask for", eras)
 	}
@@ -88,8 +88,8 @@ func TestErasWaitForTheLastOfThree(t *testing.T) {
 // A participant's next process has committed, and is out of reach when it is to keep that. It must not hear of later eras before.
 func TestDebtIsToTheHeir(t *testing.T) {
 	h, p := preparedThree(t)
-	h.r.change(func(d *directory.Topology) {
-		d.Members[1].IncarnationID, d.LastIncarnationID, d.PreviousIncarnations = 5, 5, []directory.PreviousIncarnation{{IncarnationID: 2, Member: 2}}
+	h.r.change(func(d *topology.Topology) {
+		d.Members[1].IncarnationID, d.LastIncarnationID, d.PreviousIncarnations = 5, 5, []topology.PreviousIncarnation{{IncarnationID: 2, Member: 2}}
 	})
 	h.allVote()
 	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted})
@@ -112,7 +112,7 @@ func TestDebtIsToTheHeir(t *testing.T) {
 // panicky cannot send an order to commit to node 3.
 type panicky struct{ *fakePeers }
 
-func (p panicky) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
+func (p panicky) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	if to == 3 && o.Kind == engine.RequestCommit {
 		panic("a defect")
 	}
@@ -122,7 +122,7 @@ func (p panicky) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) b
 // A coordinator is given up that has told one to commit and not the other, which will ask the first.
 func TestGivenUpWhileCommitting(t *testing.T) {
 	r, p := newPeerRig(t)
-	thirdIs(r, directory.Up)
+	thirdIs(r, topology.Up)
 	r.sagas.SetPeers(panicky{p})
 	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() {})
 	var runs []*engine.SagaRequest

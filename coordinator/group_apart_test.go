@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -16,7 +16,7 @@ func newGroupRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	r, p := newPeerRig(t)
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Members = d.Epoch+1, slices.Clone(d.Members)
-	d.Members[2].State = directory.Up
+	d.Members[2].State = topology.Up
 	r.node.ApplyTopology(&d)
 	l := &loop{posted: make(chan func(), 1024)}
 	g := r.sagas.NewBatcher()
@@ -79,7 +79,7 @@ func TestBatchingWithDeadMember(t *testing.T) {
 	}
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
-	d.Assignments[down] = directory.Assignment{Primary: 2, Epoch: 2}
+	d.Assignments[down] = topology.Assignment{Primary: 2, Epoch: 2}
 	if r.node.ApplyTopology(&d); !batched(down) {
 		t.Error("a call is not batched after its shard has failed over")
 	}

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 )
@@ -14,8 +14,8 @@ const maxKeptKeyPositions = 1024
 // shardAvailability decides whether a call may join a batch. A call that needs an unavailable shard must run by
 // itself, because it would delay or fail the other calls of the batch. It belongs to one event loop.
 type shardAvailability struct {
-	topo      *directory.Topology
-	primaries []*directory.Member // The other members that have shards in dir.
+	topo      *topology.Topology
+	primaries []*topology.Member // The other members that have shards in dir.
 	keys      []command.KeyPos
 }
 
@@ -38,11 +38,11 @@ func (a *shardAvailability) allows(n *Coordinators, call *saga.Call) bool {
 	return !slices.ContainsFunc(call.Watches, func(w saga.Watch) bool { return !a.allowsKey(n, w.Key) })
 }
 
-func (a *shardAvailability) update(d *directory.Topology) {
+func (a *shardAvailability) update(d *topology.Topology) {
 	a.topo, a.primaries = d, a.primaries[:0]
 	for i := range d.Members {
 		m := &d.Members[i]
-		isPrimary := func(s directory.Assignment) bool { return s.Primary == m.Number }
+		isPrimary := func(s topology.Assignment) bool { return s.Primary == m.Number }
 		if m.Number != d.Self && slices.ContainsFunc(d.Assignments, isPrimary) {
 			a.primaries = append(a.primaries, m)
 		}
@@ -65,6 +65,6 @@ func (a *shardAvailability) allowsKey(n *Coordinators, key []byte) bool {
 }
 
 // unavailable reports whether another member is down, suspected to be down, or partitioned from this node.
-func (n *Coordinators) unavailable(m *directory.Member) bool {
-	return m.State == directory.Down || n.peers != nil && (n.peers.Suspected(m.Number) || partitioned(n.peers, m.Number))
+func (n *Coordinators) unavailable(m *topology.Member) bool {
+	return m.State == topology.Down || n.peers != nil && (n.peers.Suspected(m.Number) || partitioned(n.peers, m.Number))
 }

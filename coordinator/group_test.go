@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -22,10 +22,10 @@ func newCompany() *company {
 	return &company{make(chan func(), 1024), map[uint64]string{}}
 }
 
-func (*company) SendRequest(directory.MemberNumber, *engine.SagaRequest) bool { return false }
-func (c *company) Post(f func())                                              { c.posted <- f }
-func (*company) IsLoop(any) bool                                              { return false }
-func (c *company) Done(ticket uint64, out []byte)                             { c.out[ticket] += string(out) }
+func (*company) SendRequest(topology.MemberNumber, *engine.SagaRequest) bool { return false }
+func (c *company) Post(f func())                                             { c.posted <- f }
+func (*company) IsLoop(any) bool                                             { return false }
+func (c *company) Done(ticket uint64, out []byte)                            { c.out[ticket] += string(out) }
 
 // await lets the loop run until so many replies are there.
 func (c *company) await(r *rig, g *Batcher, n int) {

@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -136,7 +136,7 @@ func (c *instance) handlePanic() {
 }
 
 // Order implements saga.Port.
-func (c *instance) SendRequest(to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (c *instance) SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	return c.n.sendRequest(c.driver, to, p, o)
 }
 

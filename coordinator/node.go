@@ -6,8 +6,8 @@ import (
 	"log/slog"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
@@ -29,8 +29,8 @@ type Node struct {
 	o         Options
 	handlers  []engine.Handler
 	coldKeys  int64
-	promoted  map[directory.IncarnationID]*RecoveredState // of processes of other nodes, by Follow
-	preloaded bool                                        // the shards have data of a file, and no directory of a cluster was followed yet
+	promoted  map[topology.IncarnationID]*RecoveredState // of processes of other nodes, by Follow
+	preloaded bool                                       // the shards have data of a file, and no directory of a cluster was followed yet
 }
 
 // Options make a Node.
@@ -56,10 +56,10 @@ type Options struct {
 	RecoverShard func(shard int) RecoveredShard // see there, nil: there is no disk
 	// TakeOver returns what this node's copy of another node's log has, whose process has ended, and brings back the participants
 	// of its sagas. It is called once for a process; nil: there are no copies.
-	Promote func(directory.IncarnationID) *RecoveredState
+	Promote func(topology.IncarnationID) *RecoveredState
 	// HandedOver returns copies of these shards, which a process of another node has handed over to this one, and whose log
 	// this one has a copy of; nil: there are no copies.
-	AcceptSwitchover func(of directory.IncarnationID, shards []int) map[int]replay.Shard
+	AcceptSwitchover func(of topology.IncarnationID, shards []int) map[int]replay.Shard
 	// Parted takes what a shard had whose last epoch here was this one, when this node has handed it over; nil: nobody needs it.
 	RetainAsReplica func(shard int, epoch uint64, ks *keyspace.Keyspace)
 }
@@ -79,7 +79,7 @@ func Start(o Options) (*Node, error) {
 	if n.System == nil {
 		n.System = system.New(o.Logger)
 	}
-	n.Env = saga.NewEnv(table, directory.EvenSlots(0), nil, spanning)
+	n.Env = saga.NewEnv(table, topology.EvenSlots(0), nil, spanning)
 	n.Env.Log, n.Env.KeyCounters.ID = o.Log, o.Seed
 	n.Env.Scripts = script.New(script.Options{Log: scriptLog(o.Logger)})
 	n.Env.Config.Store(o.Config)

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
@@ -18,7 +18,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 	}
 	shards, tally := make([]*shard.Handle, count), &engine.KeyCounter{}
 	for i := range shards {
-		first, slots := directory.SlotRange(i, count)
+		first, slots := topology.SlotRange(i, count)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: n.o.Seed + uint64(i), Handlers: n.handlers, Effects: n.o.Effects,
 			Config: n.Env.Config.Load(), Recorder: newRecorder(), Changes: n.o.Log.Shard(i), Closed: n.o.RecoverShard != nil,
@@ -41,7 +41,7 @@ func (n *Node) Open(count int, data []*keyspace.Keyspace) (err error) {
 		}
 	}
 	n.Env.Tally = tally
-	n.Env.Open(directory.EvenSlots(count), shards)
+	n.Env.Open(topology.EvenSlots(count), shards)
 	n.Env.Cold.Store(n.coldKeys < 0)
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -41,7 +41,7 @@ func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
 		o := r.order(rng, name, keys, orderKeys)
 		o.Saga, o.Attempt = r.node.Env.NewID(r.now), 1
 		if name == "SET" {
-			o.Participants = []directory.IncarnationID{process, process + 1}
+			o.Participants = []topology.IncarnationID{process, process + 1}
 		}
 		list[i] = wire.AppendSagaRequest(nil, &o)
 	}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
@@ -16,13 +16,13 @@ import (
 // the node has taken over: a saga may have one of each, of which one was prepared and the other was not.
 type participantSets struct {
 	local   *participant.Participants
-	adopted atomic.Pointer[map[directory.IncarnationID]*participant.Participants] // replaced, never changed
-	mu      sync.Mutex                                                            // held by who replaces it
+	adopted atomic.Pointer[map[topology.IncarnationID]*participant.Participants] // replaced, never changed
+	mu      sync.Mutex                                                           // held by who replaces it
 }
 
 // of returns the participants that keep the promises of a process of another node; 0: the node's own. It returns nil if the node
 // has not taken that process over.
-func (s *participantSets) lookup(p directory.IncarnationID) *participant.Participants {
+func (s *participantSets) lookup(p topology.IncarnationID) *participant.Participants {
 	if p == 0 {
 		return s.local
 	}
@@ -43,13 +43,13 @@ func (s *participantSets) each(f func(*participant.Participants)) {
 }
 
 // takeOver makes participants for a process whose promises n takes over, and returns them; 0: the node's own. They sleep.
-func (s *participantSets) adopt(p directory.IncarnationID, n *Coordinators) *participant.Participants {
+func (s *participantSets) adopt(p topology.IncarnationID, n *Coordinators) *participant.Participants {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := s.lookup(p)
 	if all == nil {
 		all = participant.New(participantHost{n, p}, p, saga.IncarnationOf)
-		adopted := map[directory.IncarnationID]*participant.Participants{p: all}
+		adopted := map[topology.IncarnationID]*participant.Participants{p: all}
 		if before := s.adopted.Load(); before != nil {
 			maps.Copy(adopted, *before)
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -19,7 +19,7 @@ import (
 // last one, or another node's whose shards this one has taken over. The participants come back once all shards are there
 // that the log has. Until then orders to them count as lost.
 type RecoveredTxns struct {
-	incarnation directory.IncarnationID // of another node; 0: of this one
+	incarnation topology.IncarnationID // of another node; 0: of this one
 	prepared    []preparedTxn
 	committed   []changelog.Saga
 	branches    map[int][]engine.Prepared // by shard
@@ -36,7 +36,7 @@ type preparedTxn struct {
 }
 
 // NewPast returns what the log of a process says of sagas: of another node's, or of this node's last one, with of 0.
-func NewRecoveredTxns(incarnation directory.IncarnationID, found *replay.State) (*RecoveredTxns, error) {
+func NewRecoveredTxns(incarnation topology.IncarnationID, found *replay.State) (*RecoveredTxns, error) {
 	p := &RecoveredTxns{incarnation: incarnation, branches: map[int][]engine.Prepared{}, pendingShards: map[int]bool{}}
 	for i := range found.Shards {
 		p.pendingShards[i] = true
@@ -130,12 +130,12 @@ var makers = shard.Makers()
 
 // Revive brings the participants back. For this node's last process call it before anybody else uses n.
 func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
-	all := map[directory.IncarnationID]*participant.Participants{p.incarnation: n.participants.adopt(p.incarnation, n)}
+	all := map[topology.IncarnationID]*participant.Participants{p.incarnation: n.participants.adopt(p.incarnation, n)}
 	for _, txn := range p.prepared {
 		all[txn.Incarnation] = n.participants.adopt(txn.Incarnation, n)
 	}
 	for _, id := range p.committed {
-		of := directory.IncarnationID(id.InheritedFrom)
+		of := topology.IncarnationID(id.InheritedFrom)
 		all[of] = n.participants.adopt(of, n)
 		all[of].RestoreCommitted(id, n.runtime.Now()) // at once, for checkpoints
 	}
@@ -164,7 +164,7 @@ func (p *RecoveredTxns) RestoreParticipants(n *Coordinators) {
 
 // Unpromised makes the node answer for the processes that it has taken over with the log of one, and of which it has no promises. Call it
 // only once that log was read, by this process or an earlier one: until then a no could be against a promise.
-func (n *Coordinators) AdoptWithoutVotes(log directory.IncarnationID) {
+func (n *Coordinators) AdoptWithoutVotes(log topology.IncarnationID) {
 	d := n.env.Topology.Load()
 	for _, f := range d.PreviousIncarnations {
 		if f.ResolvedAs != 0 && f.SourceLog == log && f.Member == d.Self && n.participants.lookup(f.ResolvedAs) == nil {

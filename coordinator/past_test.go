@@ -3,7 +3,7 @@ package coordinator
 import (
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/replay"
@@ -14,12 +14,12 @@ func TestTwoTakeovers(t *testing.T) {
 	r, _ := newPeerRig(t)
 	d := *r.node.Env.Topology.Load()
 	d.Epoch++
-	d.PreviousIncarnations = []directory.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7}, {IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
+	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 7, Member: 1, ResolvedAs: 7, SourceLog: 7}, {IncarnationID: 8, Member: 1, ResolvedAs: 8, SourceLog: 8}}
 	r.node.ApplyTopology(&d)
-	answers := func(p directory.IncarnationID) bool {
+	answers := func(p topology.IncarnationID) bool {
 		return r.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil
 	}
-	for _, of := range []directory.IncarnationID{0, 7} {
+	for _, of := range []topology.IncarnationID{0, 7} {
 		past, err := NewRecoveredTxns(of, &replay.State{})
 		if err != nil {
 			t.Fatal(err)

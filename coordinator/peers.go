@@ -3,7 +3,7 @@ package coordinator
 import (
 	"cmp"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
@@ -15,19 +15,19 @@ import (
 // connection to the node now; true does not mean that the message arrives.
 type Peers interface {
 	// Order sends an order to the participant of a saga at another node.
-	SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool
+	SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool
 	// Answer sends an answer of this node's participant to the saga's coordinator.
-	SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool
+	SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool
 	// RemoveWaiter removes the waiter of a saga of this node from the queue of a key, and
 	// Unwatch ends a watch of a key, at a shard of another node.
-	RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool
-	Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool
+	RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool
+	Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool
 	// Suspected tells whether a node is suspected to be down, Reachable whether there is a
 	// connection to it.
-	Suspected(to directory.MemberNumber) bool
-	Reachable(to directory.MemberNumber) bool
+	Suspected(to topology.MemberNumber) bool
+	Reachable(to topology.MemberNumber) bool
 	// Unreached returns for how many milliseconds there has been no way to a node, 0 if there is one.
-	UnreachableMillis(to directory.MemberNumber) int64
+	UnreachableMillis(to topology.MemberNumber) int64
 }
 
 // SetPeers sets how other nodes are reached. Call it before there are any.
@@ -36,7 +36,7 @@ func (n *Coordinators) SetPeers(p Peers) { n.peers = p }
 // order sends an order to the participant at a member's process, and returns the answer if
 // that is known at once. If there is no connection yet the order is sent
 // again with the next tick. d is the event loop that calls, if one does.
-func (n *Coordinators) sendRequest(d Driver, to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (n *Coordinators) sendRequest(d Driver, to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	topo := n.env.Topology.Load()
 	m := topo.Member(to)
 	successor, as := topo.Successor(p)
@@ -57,7 +57,7 @@ func (n *Coordinators) sendRequest(d Driver, to directory.MemberNumber, p direct
 		return &engine.SagaResponse{Kind: engine.ResponseLost}
 	case to == topo.Self:
 		return n.participants.handle(o)
-	case m.State == directory.Down:
+	case m.State == topology.Down:
 		return unavailableResponse(topo, to, o, engine.ResponseDown)
 	case !n.env.Eras.MustWithhold(cmp.Or(as, p), o.Era) && (d != nil && d.SendRequest(to, o) || n.peers.SendRequest(to, o)):
 		return nil
@@ -71,13 +71,13 @@ func (n *Coordinators) sendRequest(d Driver, to directory.MemberNumber, p direct
 
 // cutOff tells that there has been no way to a node for so long that it would be down if it had failed. So others reach it, nobody
 // will take it over, and nothing is to wait for it. It says nothing of what that node has done.
-func partitioned(p Peers, to directory.MemberNumber) bool {
+func partitioned(p Peers, to topology.MemberNumber) bool {
 	return p.UnreachableMillis(to) >= connectTimeoutMillis
 }
 
 // away returns the answer to an order for a member that is away, of this kind unless another node will take its shards
 // over. Then the saga runs again, or goes on to ask until that node answers.
-func unavailableResponse(topo *directory.Topology, to directory.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
+func unavailableResponse(topo *topology.Topology, to topology.MemberNumber, o *engine.SagaRequest, kind engine.ResponseKind) *engine.SagaResponse {
 	switch {
 	case !topo.CanFailOver(to):
 		return &engine.SagaResponse{Kind: kind}
@@ -107,7 +107,7 @@ func (n *Coordinators) HandleRequest(o *engine.SagaRequest) *engine.SagaResponse
 }
 
 // sign notes in an answer whose it is.
-func stampResponse(a *engine.SagaResponse, from directory.IncarnationID) {
+func stampResponse(a *engine.SagaResponse, from topology.IncarnationID) {
 	// A participant's own answer already has these values. It is shared with Tick, so it must only be read here.
 	if a.From != from {
 		a.From = from
@@ -124,7 +124,7 @@ func (n *Coordinators) Fence() {
 func (n *Coordinators) Respond(a *engine.SagaResponse) { n.sendResponse(a, n.env.Incarnation()) }
 
 // tell sends the answer of a process's participant to its saga's coordinator.
-func (n *Coordinators) sendResponse(a *engine.SagaResponse, from directory.IncarnationID) {
+func (n *Coordinators) sendResponse(a *engine.SagaResponse, from topology.IncarnationID) {
 	to := saga.IncarnationOf(a.Saga)
 	if stampResponse(a, from); to == n.env.Incarnation() {
 		n.HandleResponse(a)
@@ -228,7 +228,7 @@ func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 	n.mu.Unlock()
 	for _, name := range keys {
 		n.onKeyShard(name, func(e *engine.Engine, k *keyspace.Key) { e.RemoveWaiter(k, w) }, db,
-			func(to directory.MemberNumber, shard int) { n.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
+			func(to topology.MemberNumber, shard int) { n.peers.RemoveWaiter(to, shard, db, name, w.Saga) })
 	}
 }
 
@@ -236,14 +236,14 @@ func (n *Coordinators) RemoveWaiter(w *engine.Waiter, db int, keys [][]byte) {
 func (n *Coordinators) Unwatch(watches []saga.Watch) {
 	for _, w := range watches {
 		n.onKeyShard(w.Key, (*engine.Engine).Unwatch, w.DB,
-			func(to directory.MemberNumber, shard int) { n.peers.Unwatch(to, shard, w.DB, w.Key) })
+			func(to topology.MemberNumber, shard int) { n.peers.Unwatch(to, shard, w.DB, w.Key) })
 	}
 }
 
 // at calls here on the shard of a key if this node has it, else there, which sends a message
 // to its node. The message may be lost. Then the waiter or watch ends when the shard next
 // uses it.
-func (n *Coordinators) onKeyShard(name []byte, local func(*engine.Engine, *keyspace.Key), db int, remote func(directory.MemberNumber, int)) {
+func (n *Coordinators) onKeyShard(name []byte, local func(*engine.Engine, *keyspace.Key), db int, remote func(topology.MemberNumber, int)) {
 	d := n.env.Topology.Load()
 	index := n.env.ShardOf(name)
 	if primary := d.Assignments[index].Primary; primary != d.Self {

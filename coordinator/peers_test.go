@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -35,7 +35,7 @@ func (p *fakePeers) note(format string, args ...any) bool {
 	return true
 }
 
-func (p *fakePeers) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
+func (p *fakePeers) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	if !p.note("order %d to node %d", o.Kind, to) {
 		return false
 	}
@@ -47,31 +47,31 @@ func (p *fakePeers) SendRequest(to directory.MemberNumber, o *engine.SagaRequest
 	return true
 }
 
-func (p *fakePeers) SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool {
+func (p *fakePeers) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
 	return p.note("answer %d of process %d to node %d", a.Kind, a.From, to)
 }
 
-func (p *fakePeers) RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
+func (p *fakePeers) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
 	return p.note("remove waiter of %s in db %d for saga %d at shard %d of node %d", key, db, id, shard, to)
 }
 
-func (p *fakePeers) Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool {
+func (p *fakePeers) Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool {
 	return p.note("unwatch %s in db %d at shard %d of node %d", key, db, shard, to)
 }
 
-func (p *fakePeers) Suspected(directory.MemberNumber) bool {
+func (p *fakePeers) Suspected(topology.MemberNumber) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.suspected
 }
 
-func (p *fakePeers) Reachable(directory.MemberNumber) bool {
+func (p *fakePeers) Reachable(topology.MemberNumber) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.cut
 }
 
-func (p *fakePeers) UnreachableMillis(directory.MemberNumber) int64 {
+func (p *fakePeers) UnreachableMillis(topology.MemberNumber) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.unreached
@@ -100,10 +100,10 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 	t.Helper()
 	r, p := newRig(t, peerShards), &fakePeers{}
 	r.sagas.SetPeers(p)
-	d := &directory.Topology{
-		Slots: directory.EvenSlots(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
-		Members:     []directory.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3, Status: directory.Status{State: directory.Down}}},
-		Assignments: []directory.Assignment{here: {Primary: 1, Epoch: 1}, there: {Primary: 2, Epoch: 1}, down: {Primary: 3, Epoch: 1}, nowhere: {}},
+	d := &topology.Topology{
+		Slots: topology.EvenSlots(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
+		Members:     []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3, Status: topology.Status{State: topology.Down}}},
+		Assignments: []topology.Assignment{here: {Primary: 1, Epoch: 1}, there: {Primary: 2, Epoch: 1}, down: {Primary: 3, Epoch: 1}, nowhere: {}},
 	}
 	r.node.ApplyTopology(d)
 	for i := range r.node.Env.Shards {
@@ -131,7 +131,7 @@ func (r *rig) live(id engine.SagaID) chan any {
 }
 
 // sagaOf is the identity of a saga of a node, whose process has the same number.
-func sagaOf(node directory.MemberNumber, n int) engine.SagaID {
+func sagaOf(node topology.MemberNumber, n int) engine.SagaID {
 	return engine.SagaID(n<<14 | int(node))
 }
 
@@ -139,12 +139,12 @@ func sagaOf(node directory.MemberNumber, n int) engine.SagaID {
 func TestOrdersFindTheirParticipant(t *testing.T) {
 	r, p := newPeerRig(t)
 	now := time.Now().UnixMilli()
-	order := func(to directory.MemberNumber, process directory.IncarnationID) *engine.SagaResponse {
+	order := func(to topology.MemberNumber, process topology.IncarnationID) *engine.SagaResponse {
 		return r.sagas.sendRequest(nil, to, process, &engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
 	}
 	for _, c := range []struct {
-		to      directory.MemberNumber
-		process directory.IncarnationID
+		to      topology.MemberNumber
+		process topology.IncarnationID
 		want    engine.ResponseKind
 	}{{1, 1, engine.ResponseAborted}, {3, 3, engine.ResponseDown}, {0, 0, engine.ResponseLost}, {2, 1 << 13, engine.ResponseLost}} {
 		if a := order(c.to, c.process); a == nil || a.Kind != c.want {
@@ -187,7 +187,7 @@ func TestAnswersFindTheirCoordinator(t *testing.T) {
 	if a := (<-mine).(*engine.SagaResponse); a.Kind != engine.ResponseRan || a.From != 1 {
 		t.Errorf("got %+v", a)
 	}
-	for _, node := range []directory.MemberNumber{2, 3, 4} { // up, down, and unknown
+	for _, node := range []topology.MemberNumber{2, 3, 4} { // up, down, and unknown
 		r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
 	}
 	if said := p.take(); !slices.Equal(said, []string{"answer 0 of process 1 to node 2"}) {

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"sync"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/replay"
 )
 
@@ -17,7 +17,7 @@ type RecoveredState struct {
 }
 
 // NewRemains returns what was found of a process of another node; 0: of this node's last one.
-func NewRecoveredState(incarnation directory.IncarnationID, found *replay.State) (*RecoveredState, error) {
+func NewRecoveredState(incarnation topology.IncarnationID, found *replay.State) (*RecoveredState, error) {
 	txns, err := NewRecoveredTxns(incarnation, found)
 	if err != nil {
 		return nil, err
@@ -37,20 +37,20 @@ func (r *RecoveredState) ClaimShard(shard int) RecoveredShard {
 		return RecoveredShard{}
 	}
 	delete(r.shards, shard)
-	return RecoveredShard{StoredShard: directory.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: r.txns}
+	return RecoveredShard{StoredShard: topology.StoredShard{Shard: shard, Epoch: d.Epoch, MoveID: d.Move}, Data: d.KS, Txns: r.txns}
 }
 
 // Revive brings back the participants of the process's sagas once its shards were taken.
 func (r *RecoveredState) RestoreParticipants(n *Coordinators) { r.txns.RestoreParticipants(n) }
 
 // takenOver returns the remains of a process of another node whose shards this node takes over with d; nil, if of is 0.
-func (n *Node) promotedState(d *directory.Topology, of directory.IncarnationID) *RecoveredState {
+func (n *Node) promotedState(d *topology.Topology, of topology.IncarnationID) *RecoveredState {
 	if r, known := n.promoted[of]; known || of == 0 || n.o.Promote == nil {
 		return r
 	}
 	r := n.o.Promote(of) // nil, if an earlier process of this node has taken it over
 	if n.promoted == nil {
-		n.promoted = map[directory.IncarnationID]*RecoveredState{}
+		n.promoted = map[topology.IncarnationID]*RecoveredState{}
 	}
 	n.promoted[of] = r
 	if r != nil {
@@ -60,7 +60,7 @@ func (n *Node) promotedState(d *directory.Topology, of directory.IncarnationID) 
 }
 
 // Keep frees what the remains of a process of another node have of shards that this node does not take over from it.
-func (r *RecoveredState) DiscardUnassigned(d *directory.Topology, of directory.IncarnationID) {
+func (r *RecoveredState) DiscardUnassigned(d *topology.Topology, of topology.IncarnationID) {
 	for i, a := range d.Assignments {
 		if a.Primary != d.Self || a.PromotedFrom != of {
 			recovered := r.ClaimShard(i)
@@ -70,8 +70,8 @@ func (r *RecoveredState) DiscardUnassigned(d *directory.Topology, of directory.I
 }
 
 // handedOver returns what processes of other nodes have handed over to this one since before.
-func (n *Node) switchoverStates(before, d *directory.Topology) map[directory.IncarnationID]*RecoveredState {
-	shards := map[directory.IncarnationID][]int{}
+func (n *Node) switchoverStates(before, d *topology.Topology) map[topology.IncarnationID]*RecoveredState {
+	shards := map[topology.IncarnationID][]int{}
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.FromSwitchover() && (i >= len(before.Assignments) || before.Assignments[i].Epoch != a.Epoch) {
 			shards[a.PromotedFrom] = append(shards[a.PromotedFrom], i)
@@ -80,7 +80,7 @@ func (n *Node) switchoverStates(before, d *directory.Topology) map[directory.Inc
 	if n.o.AcceptSwitchover == nil {
 		return nil
 	}
-	all := map[directory.IncarnationID]*RecoveredState{}
+	all := map[topology.IncarnationID]*RecoveredState{}
 	for of, list := range shards { // the order has no effect
 		found := n.o.AcceptSwitchover(of, list)
 		for i, s := range found {

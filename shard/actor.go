@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/mailbox"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -25,12 +25,12 @@ type Handle struct {
 
 // Owner returns the number of the other node that has the shard, 0 if this one has
 // it. It is a hint, as of the last Settle: the engine knows for sure.
-func (h *Handle) RemotePrimary() directory.MemberNumber {
-	return directory.MemberNumber(h.remotePrimary.Load())
+func (h *Handle) RemotePrimary() topology.MemberNumber {
+	return topology.MemberNumber(h.remotePrimary.Load())
 }
 
 // Settle says which other node has the shard, 0: this one.
-func (h *Handle) SetRemotePrimary(primary directory.MemberNumber) {
+func (h *Handle) SetRemotePrimary(primary topology.MemberNumber) {
 	h.remotePrimary.Store(uint32(primary))
 }
 

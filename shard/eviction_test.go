@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
@@ -28,7 +28,7 @@ type limited struct {
 	table  *command.Table
 	cfg    *engine.Config
 	memory *shard.Memory
-	slots  *directory.Slots
+	slots  *topology.Slots
 	shards []*shard.Handle
 	now    int64
 	events map[string]int // by name
@@ -46,14 +46,14 @@ func newLimited(t rapid.TB, count int, policy keyspace.Policy, limit int64, log 
 	}
 	n := &limited{
 		t: t, table: table, cfg: engine.DefaultConfig(), memory: shard.NewMemory(),
-		slots: directory.EvenSlots(count), now: enginetest.StartTime, events: map[string]int{},
+		slots: topology.EvenSlots(count), now: enginetest.StartTime, events: map[string]int{},
 	}
 	n.cfg.MaxMemory, n.cfg.Policy, n.cfg.Notify = limit, policy, ^(engine.NotifyNew | engine.NotifyMiss)
 	n.cfg.LFU = policy.LFU()
 	n.actors = system.New(slog.New(slog.DiscardHandler))
 	handlers := engine.Handlers(table, commands)
 	for i := range count {
-		first, slots := directory.SlotRange(i, count)
+		first, slots := topology.SlotRange(i, count)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: slots, Seed: uint64(i), Handlers: handlers, Effects: n,
 			Config: n.cfg, Memory: &n.memory.Memory, Changes: log.Shard(i),

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // A corpus file is a list of steps, a line each:
@@ -181,7 +181,7 @@ func (s *script) bytes(step string) []byte {
 		for _, w := range words(s, rest) {
 			args = append(args, []byte(w))
 		}
-		return wire.Command(args...)
+		return client.Command(args...)
 	}
 	s.fail("%q sends nothing", verb)
 	return nil

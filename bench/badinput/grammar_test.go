@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // numbers are what stands where a number is expected. None of them makes a sane
@@ -55,7 +55,7 @@ func (n *node) try(t *testing.T, c *documentedCommand, requests [][]byte) {
 	var all bytes.Buffer
 	for _, r := range requests {
 		for _, fresh := range c.keys() {
-			all.Write(wire.Command(fresh...))
+			all.Write(client.Command(fresh...))
 		}
 		all.Write(r)
 		if c.waits() {
@@ -68,7 +68,7 @@ func (n *node) try(t *testing.T, c *documentedCommand, requests [][]byte) {
 			all.Reset()
 		}
 	}
-	all.Write(wire.Command([]byte("ECHO"), []byte("the-end")))
+	all.Write(client.Command([]byte("ECHO"), []byte("the-end")))
 	a := n.attack(t)
 	sent := make(chan struct{})
 	go func() {
@@ -93,15 +93,15 @@ type argument struct {
 }
 
 // fields returns the values of a reply's pairs by their names.
-func fields(v wire.Value) map[string]wire.Value {
-	m := map[string]wire.Value{}
+func fields(v client.Value) map[string]client.Value {
+	m := map[string]client.Value{}
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		m[string(v.Elems[i].Text)] = v.Elems[i+1]
 	}
 	return m
 }
 
-func documented(docs wire.Value) (list []documentedCommand) {
+func documented(docs client.Value) (list []documentedCommand) {
 	for i := 0; i+1 < len(docs.Elems); i += 2 {
 		f := fields(docs.Elems[i+1])
 		if subs := f["subcommands"]; len(subs.Elems) > 0 {
@@ -115,7 +115,7 @@ func documented(docs wire.Value) (list []documentedCommand) {
 	return list
 }
 
-func arguments(v wire.Value) (list []argument) {
+func arguments(v client.Value) (list []argument) {
 	for _, e := range v.Elems {
 		f := fields(e)
 		a := argument{kind: string(f["type"].Text), token: string(f["token"].Text), args: arguments(f["arguments"])}
@@ -185,7 +185,7 @@ func encode(words []string, at int, value string) []byte {
 		}
 		args[i] = []byte(word)
 	}
-	return wire.Command(args...)
+	return client.Command(args...)
 }
 
 // maxForms bounds the forms of a command: what options do in threes adds little.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 const (
@@ -27,14 +27,14 @@ const (
 // node is the process under attack.
 type node struct {
 	*target.Server
-	watch *wire.Conn // the client that must not notice
-	rss   int64      // before any attack
+	watch *client.Conn // the client that must not notice
+	rss   int64        // before any attack
 }
 
 func start(t *testing.T) *node {
 	t.Helper()
 	n := &node{Server: target.Start(t, target.Options{})}
-	c, err := wire.Dial(n.Addr, patience)
+	c, err := client.Dial(n.Addr, patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func start(t *testing.T) *node {
 // check is made after each attack.
 func (n *node) check(t *testing.T) {
 	t.Helper()
-	if v := n.do(t, "PING"); v.Kind != wire.Simple {
+	if v := n.do(t, "PING"); v.Kind != client.Simple {
 		t.Errorf("PING was answered with %s", v.Format())
 		n.do(t, "SCRIPT", "KILL") // so that what follows has a node to attack
 	}
@@ -72,7 +72,7 @@ func (n *node) panics() string {
 	return out.String()
 }
 
-func (n *node) do(t *testing.T, words ...string) wire.Value {
+func (n *node) do(t *testing.T, words ...string) client.Value {
 	t.Helper()
 	v, err := n.watch.Do(patience, words...)
 	if err != nil {

@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/wire"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/slot"
 	streamwire "github.com/troupedb/troupe/shard/wire"
@@ -53,7 +53,7 @@ func startStreams(t *testing.T) *streams {
 	t.Cleanup(first.Kill) // what it would hand over is of no use
 	n := &node{Server: target.Start(t, target.Options{Args: flags(1)})}
 	t.Cleanup(n.Kill)
-	c, err := wire.Dial(n.Addr, patience)
+	c, err := client.Dial(n.Addr, patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,9 +76,9 @@ func startStreams(t *testing.T) *streams {
 // tableOf returns the commands of a node of this source: who attacks has the program.
 func tableOf(t *testing.T) *command.Table {
 	t.Helper()
-	cfg := gateway.DefaultConfig()
+	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Logger = 0, slog.New(slog.DiscardHandler)
-	g, err := gateway.Start(cfg)
+	g, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func (a *attacker) ended(b []byte) {
 
 // own returns a key of the node under attack, and its shard's epoch.
 func (s *streams) own(which int) (key string, epoch uint64) {
-	slots := directory.EvenSlots(len(s.status.Shards))
+	slots := topology.EvenSlots(len(s.status.Shards))
 	for i := 0; ; i++ {
 		key = fmt.Sprintf("k%d.%d", which, i)
 		if sh := s.status.Shards[slots.Shard(slot.Of([]byte(key)))]; sh.Primary == s.status.Self {
@@ -216,10 +216,10 @@ func (s *streams) request(id, epoch uint64, words ...string) []byte {
 // checkStreams is check, and that the nodes still speak to each other: DBSIZE asks all.
 func (s *streams) checkStreams(t *testing.T) {
 	t.Helper()
-	if v := s.do(t, "MSET", "a", "1", "b", "2", "c", "3", "d", "4"); v.Kind != wire.Simple {
+	if v := s.do(t, "MSET", "a", "1", "b", "2", "c", "3", "d", "4"); v.Kind != client.Simple {
 		t.Errorf("MSET was answered with %s", v.Format())
 	}
-	if v := s.do(t, "DBSIZE"); v.Kind != wire.Int {
+	if v := s.do(t, "DBSIZE"); v.Kind != client.Int {
 		t.Errorf("DBSIZE was answered with %s", v.Format())
 	}
 	s.check(t)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 var modelUsers = flag.Int("acl-users", 100, "how many random users TestACLModel tries")
@@ -72,7 +72,7 @@ func (m *aclModel) command() []string {
 }
 
 // arities returns the commands of a reply to COMMAND.
-func arities(rows []wire.Value, into map[string]int) map[string]int {
+func arities(rows []client.Value, into map[string]int) map[string]int {
 	for _, row := range rows {
 		into[string(row.Elems[0].Text)], _ = strconv.Atoi(string(row.Elems[1].Text))
 		arities(row.Elems[9].Elems, into)
@@ -80,13 +80,13 @@ func arities(rows []wire.Value, into map[string]int) map[string]int {
 	return into
 }
 
-func asker(t *testing.T, s *target.Server) func(words ...string) wire.Value {
-	c, err := wire.Dial(s.Addr, time.Minute)
+func asker(t *testing.T, s *target.Server) func(words ...string) client.Value {
+	c, err := client.Dial(s.Addr, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return func(words ...string) wire.Value {
+	return func(words ...string) client.Value {
 		v, err := c.Do(time.Minute, words...)
 		if err != nil {
 			t.Fatalf("%q: %v", words, err)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // clusterTestdata holds the cases whose goldens come from a redis-server in cluster mode. There each database but the
@@ -30,12 +30,12 @@ func clusterFiles(t *testing.T) []*File {
 func startRedisCluster(t *testing.T) string {
 	t.Helper()
 	addr := target.StartRedis(t, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1").Addr
-	c, err := wire.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyLimit)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if v, err := c.Do(replyLimit, "CLUSTER", "ADDSLOTSRANGE", "0", "16383"); err != nil || v.Kind != wire.Simple {
+	if v, err := c.Do(replyLimit, "CLUSTER", "ADDSLOTSRANGE", "0", "16383"); err != nil || v.Kind != client.Simple {
 		t.Fatalf("CLUSTER ADDSLOTSRANGE: %s %v", v.Format(), err)
 	}
 	for end := time.Now().Add(replyLimit); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 var commandInfoGolden = filepath.Join(testdata, "command_info.golden")
@@ -62,7 +62,7 @@ const (
 	infoLen
 )
 
-func parseCommandRow(v wire.Value) ([]commandRow, error) {
+func parseCommandRow(v client.Value) ([]commandRow, error) {
 	if len(v.Elems) != infoLen {
 		return nil, fmt.Errorf("a COMMAND entry of %d elements: %s", len(v.Elems), v.Format())
 	}
@@ -92,7 +92,7 @@ func parseCommandRow(v wire.Value) ([]commandRow, error) {
 	return rows, nil
 }
 
-func sortedWords(v wire.Value) string {
+func sortedWords(v client.Value) string {
 	var words []string
 	for _, e := range v.Elems {
 		words = append(words, string(e.Text))
@@ -102,7 +102,7 @@ func sortedWords(v wire.Value) string {
 }
 
 // flatSpec writes a key spec (nested flat maps) on one line; its flags, a set, are sorted.
-func flatSpec(v wire.Value) string {
+func flatSpec(v client.Value) string {
 	if !v.IsAggregate() {
 		return string(v.Text)
 	}
@@ -124,7 +124,7 @@ func flatSpec(v wire.Value) string {
 // fetchCommandRows asks a server for all its rows, subcommands among them, by name.
 func fetchCommandRows(t *testing.T, addr string) map[string]commandRow {
 	t.Helper()
-	c, err := wire.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyLimit)
 	if err != nil {
 		t.Fatal(err)
 	}

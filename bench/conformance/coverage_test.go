@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/sequences"
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // uncovered are the listed commands that no case can send, with the reason.
@@ -159,9 +159,9 @@ func TestKeysEqualLiveRedis(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var servers [2]*wire.Conn
+	var servers [2]*client.Conn
 	for i, addr := range []string{redis, <-configurations[0].targets(t, 1)} {
-		c, err := wire.Dial(addr, replyLimit)
+		c, err := client.Dial(addr, replyLimit)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // dumpName is the file in which both servers save their keys.
@@ -21,11 +21,11 @@ const dumpName = "dump.rdb"
 // server is one that is asked one command after the other.
 type server struct {
 	t *testing.T
-	c *wire.Conn
+	c *client.Conn
 }
 
 func dialServer(t *testing.T, s *target.Server) server {
-	c, err := wire.Dial(s.Addr, replyLimit)
+	c, err := client.Dial(s.Addr, replyLimit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,14 +33,14 @@ func dialServer(t *testing.T, s *target.Server) server {
 	return server{t, c}
 }
 
-func (s server) do(words ...string) wire.Value {
+func (s server) do(words ...string) client.Value {
 	s.t.Helper()
 	v, err := s.c.Do(replyLimit, words...)
 	for end := time.Now().Add(replyLimit); strings.HasPrefix(string(v.Text), "LOADING ") && time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)
 		v, err = s.c.Do(replyLimit, words...)
 	}
-	if err != nil || v.Kind == wire.Error {
+	if err != nil || v.Kind == client.Error {
 		s.t.Fatalf("%.80q: %v %v", words, v, err)
 	}
 	return v

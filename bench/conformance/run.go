@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // Pool hands out servers, each to one case file at a time.
@@ -128,7 +128,7 @@ func listedCommands(t *testing.T, pool Pool) map[string]bool {
 	t.Helper()
 	addr := <-pool
 	defer func() { pool <- addr }()
-	c, err := wire.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyLimit)
 	if err != nil {
 		t.Fatal(err)
 	}

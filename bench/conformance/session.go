@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 const (
@@ -28,8 +28,8 @@ const (
 type session struct {
 	addr    string
 	resp    int
-	clients map[int]*wire.Conn
-	control *wire.Conn
+	clients map[int]*client.Conn
+	control *client.Conn
 	vars    map[string]string
 	raw     bool // bytes were sent by hand: the state of the connections is unknown at the end
 }
@@ -43,7 +43,7 @@ const (
 // runCase runs c against addr in the given protocol and returns the shown reply of every step. After a reply that did
 // not come, the remaining steps are not run.
 func runCase(addr string, resp int, c *Case) ([]string, error) {
-	s := &session{addr: addr, resp: resp, clients: map[int]*wire.Conn{}, vars: map[string]string{}}
+	s := &session{addr: addr, resp: resp, clients: map[int]*client.Conn{}, vars: map[string]string{}}
 	defer s.close()
 	if err := s.reset(); err != nil {
 		return nil, fmt.Errorf("reset: %w", err)
@@ -101,7 +101,7 @@ const casePassword = "secret"
 func (s *session) dropPassword() error {
 	for _, cmd := range [][]string{{"AUTH", casePassword}, {"CONFIG", "SET", "requirepass", ""}, {"FLUSHALL"}} {
 		v, err := s.control.Do(replyLimit, cmd...)
-		if err == nil && v.Kind == wire.Error {
+		if err == nil && v.Kind == client.Error {
 			err = fmt.Errorf("%s answered %s", cmd[0], v.Format())
 		}
 		if err != nil {
@@ -112,11 +112,11 @@ func (s *session) dropPassword() error {
 }
 
 // client returns connection n, made and switched to the case's protocol at first use.
-func (s *session) client(n int) (*wire.Conn, error) {
+func (s *session) client(n int) (*client.Conn, error) {
 	if c := s.clients[n]; c != nil {
 		return c, nil
 	}
-	c, err := wire.Dial(s.addr, replyLimit)
+	c, err := client.Dial(s.addr, replyLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (s *session) client(n int) (*wire.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if v.Kind != wire.Map {
+		if v.Kind != client.Map {
 			return nil, fmt.Errorf("HELLO 3 answered %s", v.Format())
 		}
 	}
@@ -163,7 +163,7 @@ func (s *session) step(st *Step) (string, error) {
 	return s.command(c, st)
 }
 
-func (s *session) readReplies(c *wire.Conn, st *Step) (string, error) {
+func (s *session) readReplies(c *client.Conn, st *Step) (string, error) {
 	var out []string
 	for range st.Count {
 		text, err := s.readOne(c, st)
@@ -178,7 +178,7 @@ func (s *session) readReplies(c *wire.Conn, st *Step) (string, error) {
 	return strings.Join(out, "\n"), nil
 }
 
-func (s *session) readOne(c *wire.Conn, st *Step) (string, error) {
+func (s *session) readOne(c *client.Conn, st *Step) (string, error) {
 	v, err := c.Read(replyLimit)
 	if isClosed(err) {
 		return "(closed)", nil
@@ -194,7 +194,7 @@ func (s *session) readOne(c *wire.Conn, st *Step) (string, error) {
 }
 
 // send writes a command; for async it then waits until INFO counts one more blocked client or a reply is there.
-func (s *session) send(c *wire.Conn, st *Step) error {
+func (s *session) send(c *client.Conn, st *Step) error {
 	args, err := s.expandArgs(st.Args)
 	if err != nil || st.Op == OpSend {
 		return errors.Join(err, c.Send(args...))
@@ -217,7 +217,7 @@ func (s *session) send(c *wire.Conn, st *Step) error {
 	return nil
 }
 
-func (s *session) command(c *wire.Conn, st *Step) (string, error) {
+func (s *session) command(c *client.Conn, st *Step) (string, error) {
 	if st.Shape.scanall {
 		return s.scanAll(c, st)
 	}
@@ -257,7 +257,7 @@ func (s *session) expandArgs(toks []token) ([][]byte, error) {
 }
 
 // scanAll walks a SCAN-like command to cursor 0 and shows the distinct elements (for HSCAN and ZSCAN: pairs), sorted.
-func (s *session) scanAll(c *wire.Conn, st *Step) (string, error) {
+func (s *session) scanAll(c *client.Conn, st *Step) (string, error) {
 	args, err := s.expandArgs(st.Args)
 	if err != nil {
 		return "", err
@@ -322,7 +322,7 @@ func (s *session) extraReplies() string {
 			continue // closed, blocked or told not to reply: nothing can follow
 		}
 		text := v.Format()
-		if !strings.Contains(text, nonce) && text != "+QUEUED" && v.Kind != wire.Error {
+		if !strings.Contains(text, nonce) && text != "+QUEUED" && v.Kind != client.Error {
 			return fmt.Sprintf("@%d %s", n, text)
 		}
 	}
@@ -336,11 +336,11 @@ var infoField = map[string]*regexp.Regexp{
 
 // clientsInfo reads one number of INFO clients on the control connection, which is made again if a case had it killed.
 func (s *session) clientsInfo(field string) (int, error) {
-	var v wire.Value
+	var v client.Value
 	err := errors.New("no control connection")
 	for attempt := 0; err != nil && attempt < 2; attempt++ {
 		if s.control == nil {
-			if s.control, err = wire.Dial(s.addr, replyLimit); err != nil {
+			if s.control, err = client.Dial(s.addr, replyLimit); err != nil {
 				return 0, err
 			}
 		}

@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // show renders a reply for comparison. Error replies are never masked or sorted: their text is the behaviour.
-func (s shape) show(v wire.Value) string {
-	if v.Kind == wire.Error {
+func (s shape) show(v client.Value) string {
+	if v.Kind == client.Error {
 		return hide(s.hide, v).Format()
 	}
 	v = hide(s.hide, v)
@@ -36,7 +36,7 @@ func (s shape) show(v wire.Value) string {
 	return v.Format()
 }
 
-func (s shape) showNear(v wire.Value) string {
+func (s shape) showNear(v client.Value) string {
 	n, err := strconv.ParseInt(string(v.Text), 10, 64)
 	if err == nil && n <= s.near && n >= s.near-s.slack {
 		return fmt.Sprintf("%c~%d", v.Kind, s.near)
@@ -45,15 +45,15 @@ func (s shape) showNear(v wire.Value) string {
 }
 
 // showMatches lists the distinct matches of the pattern in all strings of v, sorted.
-func (s shape) showMatches(v wire.Value) string {
+func (s shape) showMatches(v client.Value) string {
 	found := map[string]bool{}
-	eachScalar(&v, func(leaf *wire.Value) {
+	eachScalar(&v, func(leaf *client.Value) {
 		text := string(leaf.Text)
-		if leaf.Kind == wire.Verbatim {
+		if leaf.Kind == client.Verbatim {
 			_, text, _ = strings.Cut(text, ":") // the format, "txt:", is not part of the text
 		}
 		for _, m := range s.grep.FindAllString(text, -1) {
-			found[wire.Quote([]byte(m))] = true
+			found[client.Quote([]byte(m))] = true
 		}
 	})
 	out := make([]string, 0, len(found)+1)
@@ -64,7 +64,7 @@ func (s shape) showMatches(v wire.Value) string {
 	return strings.Join(append([]string{string(v.Kind) + "matches"}, out...), "\n")
 }
 
-func showSize(v wire.Value) string {
+func showSize(v client.Value) string {
 	if v.Nil {
 		return v.Format()
 	}
@@ -76,19 +76,19 @@ func showSize(v wire.Value) string {
 
 // sorted orders the children of v in groups of width by their canonical text. A map always goes by pairs; a pair array
 // whose elements are arrays of two, as RESP3 makes them for scores, goes by element.
-func sorted(v wire.Value, width int) wire.Value {
+func sorted(v client.Value, width int) client.Value {
 	if !v.IsAggregate() || v.Nil {
 		return v
 	}
 	switch {
-	case v.Kind == wire.Map:
+	case v.Kind == client.Map:
 		width = 2
 	case len(v.Elems) > 0 && v.Elems[0].IsAggregate():
 		width = 1
 	}
 	type group struct {
 		key   string
-		elems []wire.Value
+		elems []client.Value
 	}
 	var groups []group
 	for i := 0; i < len(v.Elems); i += width {
@@ -110,35 +110,35 @@ func sorted(v wire.Value, width int) wire.Value {
 }
 
 // masked keeps kinds and counts and drops what the scalars hold.
-func masked(v wire.Value) wire.Value {
+func masked(v client.Value) client.Value {
 	v = clone(v)
-	eachScalar(&v, func(leaf *wire.Value) {
-		if !leaf.Nil && leaf.Kind != wire.Null && leaf.Kind != wire.Error {
+	eachScalar(&v, func(leaf *client.Value) {
+		if !leaf.Nil && leaf.Kind != client.Null && leaf.Kind != client.Error {
 			leaf.Text = []byte("*")
 		}
 	})
 	return v
 }
 
-func hide(re *regexp.Regexp, v wire.Value) wire.Value {
+func hide(re *regexp.Regexp, v client.Value) client.Value {
 	if re == nil {
 		return v
 	}
 	v = clone(v)
-	eachScalar(&v, func(leaf *wire.Value) { leaf.Text = re.ReplaceAll(leaf.Text, []byte("*")) })
+	eachScalar(&v, func(leaf *client.Value) { leaf.Text = re.ReplaceAll(leaf.Text, []byte("*")) })
 	return v
 }
 
-func clone(v wire.Value) wire.Value {
+func clone(v client.Value) client.Value {
 	elems := v.Elems
-	v.Elems = make([]wire.Value, len(elems))
+	v.Elems = make([]client.Value, len(elems))
 	for i, e := range elems {
 		v.Elems[i] = clone(e)
 	}
 	return v
 }
 
-func eachScalar(v *wire.Value, f func(*wire.Value)) {
+func eachScalar(v *client.Value, f func(*client.Value)) {
 	if !v.IsAggregate() || v.Nil {
 		f(v)
 		return

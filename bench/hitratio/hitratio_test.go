@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 var (
@@ -73,13 +73,13 @@ func compare(t *testing.T, policy string) (redis, troupe float64) {
 // cache is a server that is used as one.
 type cache struct {
 	t           *testing.T
-	conn        *wire.Conn
+	conn        *client.Conn
 	asked, hits int
 }
 
 func newCache(t *testing.T, addr, policy string) *cache {
 	t.Helper()
-	conn, err := wire.Dial(addr, patience)
+	conn, err := client.Dial(addr, patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,17 +107,17 @@ func (c *cache) ask(wanted []string, counts bool) {
 	c.t.Helper()
 	var gets, sets []byte
 	for _, key := range wanted {
-		gets = append(gets, wire.Command([]byte("GET"), []byte(key))...)
+		gets = append(gets, client.Command([]byte("GET"), []byte(key))...)
 	}
 	missed := 0
 	for i, v := range c.pipeline(gets, len(wanted)) {
 		if v.Nil {
-			sets = append(sets, wire.Command([]byte("SET"), []byte(wanted[i]), value)...)
+			sets = append(sets, client.Command([]byte("SET"), []byte(wanted[i]), value)...)
 			missed++
 		}
 	}
 	for _, v := range c.pipeline(sets, missed) {
-		if got := v.Format(); v.Kind != wire.Simple {
+		if got := v.Format(); v.Kind != client.Simple {
 			c.t.Fatal(got)
 		}
 	}
@@ -128,12 +128,12 @@ func (c *cache) ask(wanted []string, counts bool) {
 
 var value = []byte(strings.Repeat("v", valueSize))
 
-func (c *cache) pipeline(commands []byte, n int) []wire.Value {
+func (c *cache) pipeline(commands []byte, n int) []client.Value {
 	c.t.Helper()
 	if err := c.conn.SendRaw(commands); err != nil {
 		c.t.Fatal(err)
 	}
-	replies := make([]wire.Value, n)
+	replies := make([]client.Value, n)
 	for i := range replies {
 		var err error
 		if replies[i], err = c.conn.Read(patience); err != nil {

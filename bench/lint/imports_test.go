@@ -32,14 +32,14 @@ var allowedImporters = map[string][]string{
 	"github.com/zeebo/xxh3": {
 		"shard/keyspace", "shard/locks", "shard/rdb", "coordinator/programs",
 	},
-	"go.etcd.io/raft/v3": {"shard/replica"},
+	"go.etcd.io/raft/v3": {"coordinator/consensus"},
 	"golang.org/x/sys": {
-		"actors/clock", "shard/data", "shard/disk", "gateway/netloop",
-		"gateway/figures", "bench/load", "bench/terminal/terminaltest",
+		"actors/clock", "shard/data", "shard/storage/vfs", "gateway/eventloop",
+		"gateway/stats", "bench/load", "bench/terminal/terminaltest",
 	},
 	"golang.org/x/term":          {"bench/terminal"},
 	"google.golang.org/grpc":     {"actors/transport"},
-	"google.golang.org/protobuf": {"proto", "shard/replica"},
+	"google.golang.org/protobuf": {"proto", "coordinator/consensus"},
 	"pgregory.net/rapid":         {},
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // TestBlockingLikeRedis: which client is served what, by random scripts that one
@@ -38,9 +38,9 @@ const blockingClients = 6
 // stage is a server on which a script is played.
 type stage struct {
 	addr    string
-	control *wire.Conn
-	monitor *wire.Conn // looks at the others, also while control is in MULTI
-	clients [blockingClients]*wire.Conn
+	control *client.Conn
+	monitor *client.Conn // looks at the others, also while control is in MULTI
+	clients [blockingClients]*client.Conn
 	ids     [blockingClients]string
 }
 

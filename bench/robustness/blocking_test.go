@@ -14,7 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 func encode(args ...string) []byte {
@@ -22,17 +22,17 @@ func encode(args ...string) []byte {
 	for i, a := range args {
 		raw[i] = []byte(a)
 	}
-	return wire.Command(raw...)
+	return client.Command(raw...)
 }
 
-func send(t testing.TB, c *wire.Conn, args ...string) {
+func send(t testing.TB, c *client.Conn, args ...string) {
 	t.Helper()
 	if err := c.SendRaw(encode(args...)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func receive(t testing.TB, c *wire.Conn) string {
+func receive(t testing.TB, c *client.Conn) string {
 	t.Helper()
 	v, err := c.Read(limit)
 	if err != nil {
@@ -246,7 +246,7 @@ func TestBlockedAreServedInOrder(t *testing.T) {
 			{{"RPUSH", staging, "%d"}, {"LMOVE", staging, common, "LEFT", "LEFT"}},
 			{{"RPUSH", staging, "%d"}, {"RENAME", staging, common}},
 		} {
-			var blocked []*wire.Conn
+			var blocked []*client.Conn
 			for i := range waiters {
 				c := dial(t, addr)
 				send(t, c, [][]string{
@@ -265,7 +265,7 @@ func TestBlockedAreServedInOrder(t *testing.T) {
 					for j := range filled {
 						filled[j] = strings.ReplaceAll(filled[j], "%d", fmt.Sprint(i))
 					}
-					if got := do(t, producer, filled...); got[0] == wire.Error {
+					if got := do(t, producer, filled...); got[0] == client.Error {
 						t.Fatalf("%v: %s", filled, got)
 					}
 				}
@@ -286,7 +286,7 @@ func TestOnePushServesMany(t *testing.T) {
 	onBoth(t, func(t *testing.T, addr string) {
 		const waiters = 10
 		key := "many"
-		var blocked []*wire.Conn
+		var blocked []*client.Conn
 		push := []string{"RPUSH", key}
 		for i := range waiters {
 			c := dial(t, addr)

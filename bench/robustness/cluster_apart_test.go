@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // TestClustersStayApart: a node of another cluster, by name or by identity, is
@@ -103,7 +103,7 @@ func TestClusterOverNetworkNeedsKeys(t *testing.T) {
 		c.pass = "secret"
 		c.flags = []string{"--insecure"}
 		c.start(n)
-		if v, err := n.ask("PING"); err != nil || v.Kind == wire.Error {
+		if v, err := n.ask("PING"); err != nil || v.Kind == client.Error {
 			t.Errorf("PING: %s %v", v.Format(), err)
 		}
 	})
@@ -138,11 +138,11 @@ func TestDevCluster(t *testing.T) {
 	t.Parallel()
 	first := devPorts(t, 3)
 	p := troupe(t, "dev", "--nodes", "3", "--port", strconv.Itoa(first), "--cluster", "dev-"+strconv.Itoa(os.Getpid()))
-	var all []*wire.Conn
+	var all []*client.Conn
 	for i := range 3 {
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(first+i))
 		eventually(t, addr+" is one of a cluster", func() bool {
-			c, err := wire.Dial(addr, limit)
+			c, err := client.Dial(addr, limit)
 			if err != nil {
 				return false
 			}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // warmUp is how long clients work before something happens, and after it is over.
@@ -55,7 +55,7 @@ func (c *cluster) awaitServed(from *node, key string) {
 	c.t.Helper()
 	c.await(key+" is served", func() string {
 		v, err := from.ask("EXISTS", key)
-		if err != nil || v.Kind == wire.Error {
+		if err != nil || v.Kind == client.Error {
 			return fmt.Sprint(v.Format(), err)
 		}
 		return ""
@@ -154,7 +154,7 @@ func TestClusterForgets(t *testing.T) {
 	lost := memberOf(victim.view(), victim.name).Shards
 	q := startInquest(c, random(t), mixed(victim, a, b), a, b)
 	time.Sleep(warmUp)
-	if v, err := a.ask("TROUPE", "FORGET", victim.name); err != nil || v.Kind != wire.Error {
+	if v, err := a.ask("TROUPE", "FORGET", victim.name); err != nil || v.Kind != client.Error {
 		t.Errorf("FORGET of a node that is up: %s %v", v.Format(), err)
 	}
 	killed := time.Now()
@@ -180,7 +180,7 @@ func (c *cluster) forget(by, victim *node) {
 		v, err := by.ask("TROUPE", "FORGET", victim.name, "YES")
 		if bytes.Contains(v.Text, []byte("only when it is down")) {
 			return v.Format()
-		} else if err != nil || v.Kind == wire.Error {
+		} else if err != nil || v.Kind == client.Error {
 			c.t.Fatalf("FORGET: %s %v", v.Format(), err)
 		}
 		return ""
@@ -246,7 +246,7 @@ func TestClusterFences(t *testing.T) {
 	for _, k := range keys {
 		a.order("SET", k, "old")
 	}
-	var asked []*wire.Conn
+	var asked []*client.Conn
 	for range 20 {
 		asked = append(asked, dial(t, victim.addr()))
 		do(t, asked[len(asked)-1], "PING")

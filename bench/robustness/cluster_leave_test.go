@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // TestClusterLosesNothingAtStop: in whatever way a node is told to end, it hands over
@@ -68,7 +68,7 @@ func TestClusterLosesNothingAtStop(t *testing.T) {
 
 // askUntilClosed asks for keys on all nodes until the connection ends, and then tells what it
 // was refused with, if it was.
-func askUntilClosed(t *testing.T, conn *wire.Conn) (refused chan string) {
+func askUntilClosed(t *testing.T, conn *client.Conn) (refused chan string) {
 	refused = make(chan string, 1)
 	go func() {
 		text := ""
@@ -78,7 +78,7 @@ func askUntilClosed(t *testing.T, conn *wire.Conn) (refused chan string) {
 				refused <- text
 				return
 			}
-			if v.Kind == wire.Error {
+			if v.Kind == client.Error {
 				text = string(v.Text)
 			}
 		}

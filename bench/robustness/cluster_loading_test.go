@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/resp"
-	"github.com/troupedb/troupe/gateway/wire"
 )
 
 // A node that still waits for others says so to its clients, as a Redis does that
@@ -78,7 +78,7 @@ func TestClusterRefusesLongCommandsBeforeItServes(t *testing.T) {
 }
 
 // expectLoading looks for what INFO says of loading.
-func expectLoading(t *testing.T, conn *wire.Conn, want string) {
+func expectLoading(t *testing.T, conn *client.Conn, want string) {
 	t.Helper()
 	info, err := conn.Do(limit, "INFO", "persistence")
 	if err != nil || !strings.Contains(string(info.Text), "\n"+want+"\r") {
@@ -87,11 +87,11 @@ func expectLoading(t *testing.T, conn *wire.Conn, want string) {
 }
 
 // connect connects to a node that may just have been started.
-func connect(t *testing.T, n *node) (conn *wire.Conn) {
+func connect(t *testing.T, n *node) (conn *client.Conn) {
 	t.Helper()
 	n.c.await(n.name+" takes connections", func() string {
 		var err error
-		if conn, err = wire.Dial(n.addr(), hangLimit); err != nil {
+		if conn, err = client.Dial(n.addr(), hangLimit); err != nil {
 			return err.Error()
 		}
 		return ""

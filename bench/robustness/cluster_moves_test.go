@@ -13,7 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // fill stores keys so that shards take a while to move.
@@ -162,7 +162,7 @@ func startMover(c *cluster, seed uint64) *mover {
 			ask, to := c.nodes[r.IntN(len(c.nodes))], c.nodes[r.IntN(len(c.nodes))]
 			// Refused if it moves already, or is there.
 			v, err := ask.ask("TROUPE", "MOVE", strconv.Itoa(r.IntN(shards)), to.name)
-			if err == nil && v.Kind != wire.Error {
+			if err == nil && v.Kind != client.Error {
 				m.moves++
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // TestClusterTour is README's: three terminals, three times troupe without flags, a
@@ -224,7 +224,7 @@ func partition(t *testing.T, connect func(*testing.T, *cluster) network, separat
 		for _, k := range victimKeys { // that may be locked by transactions of the other part
 			began := time.Now()
 			v, err := alone.ask("EXISTS", q.keys[k])
-			if took := time.Since(began); err != nil || v.Kind != wire.Error || took > promised {
+			if took := time.Since(began); err != nil || v.Kind != client.Error || took > promised {
 				t.Errorf("%s: of key %d the smaller part says %s %v after %v", way.name, k, v.Format(), err, took)
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // What protects a cluster is the same at every node, from its first answer on: a node
@@ -57,7 +57,7 @@ func TestClusterHasOnePassword(t *testing.T) {
 			t.Errorf("%s, with the new password: %q", n.name, got)
 		}
 		for _, pass := range []string{"", "s3cret", "wr0ng"} {
-			if v, err := askAs(n, pass, "GET", "secret"); err != nil || v.Kind != wire.Error {
+			if v, err := askAs(n, pass, "GET", "secret"); err != nil || v.Kind != client.Error {
 				t.Errorf("%s answers who says %q: %s %v", n.name, pass, v.Format(), err)
 			}
 		}
@@ -85,15 +85,15 @@ func (n *node) refused(words ...string) {
 }
 
 // askAs sends one command after AUTH with a password, if there is one.
-func askAs(n *node, pass string, args ...string) (wire.Value, error) {
-	c, err := wire.Dial(n.addr(), hangLimit)
+func askAs(n *node, pass string, args ...string) (client.Value, error) {
+	c, err := client.Dial(n.addr(), hangLimit)
 	if err != nil {
-		return wire.Value{}, err
+		return client.Value{}, err
 	}
 	defer c.Close()
 	if pass != "" {
 		if _, err := c.Do(hangLimit, "AUTH", pass); err != nil {
-			return wire.Value{}, err
+			return client.Value{}, err
 		}
 	}
 	return c.Do(hangLimit, args...)

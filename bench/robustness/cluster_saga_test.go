@@ -14,7 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // What a clerk has heard of a transfer.
@@ -142,7 +142,7 @@ func (l *ledger) awaitAnswers(victim, via *node, victimIsDown bool) time.Duratio
 			began := time.Now()
 			v, err := via.ask("RPUSH", b, "probe")
 			inDoubt := victimIsDown && strings.HasPrefix(string(v.Text), "CLUSTERDOWN")
-			if took := time.Since(began); err != nil || v.Kind == wire.Error && !inDoubt || took > hangLimit {
+			if took := time.Since(began); err != nil || v.Kind == client.Error && !inDoubt || took > hangLimit {
 				l.c.t.Errorf("after a crash elsewhere RPUSH %s answers %s %v after %v", b, v.Format(), err, took)
 			} else if int64(took) > longest.Load() {
 				longest.Store(int64(took))

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/settings/conf"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
 // asFileSays keeps launch from overruling the save points of a file.
@@ -34,7 +34,7 @@ func textOfFile(path string) string {
 	return string(text)
 }
 
-func settingsOf(t *testing.T, c *wire.Conn) map[string]string {
+func settingsOf(t *testing.T, c *client.Conn) map[string]string {
 	t.Helper()
 	v, err := c.Do(limit, "CONFIG", "GET", "*")
 	if err != nil || len(v.Elems) == 0 {

@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // page returns the address of a node's page.
 func (n *node) page() string {
 	n.c.t.Helper()
-	var all []figures.Node
+	var all []stats.Node
 	if err := json.Unmarshal([]byte(n.order("TROUPE", "FIGURES", "1", fmt.Sprint(time.Now().Unix()))), &all); err != nil {
 		n.c.t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 var pauses = flag.Int("pauses", 2, "how often TestPausesAroundTheLease stops a node")
@@ -33,7 +33,7 @@ type counted struct {
 // use sends pipelines to a node until ctx ends, and connects again when it must.
 func (r *registers) use(ctx context.Context, addr string) {
 	for ctx.Err() == nil {
-		if c, err := wire.Dial(addr, patience); err == nil {
+		if c, err := client.Dial(addr, patience); err == nil {
 			for ctx.Err() == nil && r.round(c) {
 			}
 			c.Close()
@@ -43,12 +43,12 @@ func (r *registers) use(ctx context.Context, addr string) {
 }
 
 // round sends one pipeline, of commands on one key and of a transaction, and tells whether the connection has lasted.
-func (r *registers) round(c *wire.Conn) bool {
+func (r *registers) round(c *client.Conn) bool {
 	a, b := r.keys[rand.IntN(len(r.keys))], r.keys[rand.IntN(len(r.keys))]
 	r.mu.Lock()
 	floorA, floorB := r.floor[a], r.floor[b]
 	r.mu.Unlock()
-	var replies [8]wire.Value
+	var replies [8]client.Value
 	err := c.SendRaw([]byte("GET " + a + "\r\nINCR " + a + "\r\nMGET " + a + " " + b + "\r\nMULTI\r\nINCR " + a + "\r\nINCR " + b + "\r\nEXEC\r\nGET " + b + "\r\n"))
 	for i := 0; i < len(replies) && err == nil; i++ {
 		replies[i], err = c.Read(patience)
@@ -56,7 +56,7 @@ func (r *registers) round(c *wire.Conn) bool {
 	r.saw(a, floorA, replies[0])
 	r.saw(a, floorA, replies[1])
 	r.saw(b, floorB, replies[7])
-	for _, both := range [][]wire.Value{replies[2].Elems, replies[6].Elems} {
+	for _, both := range [][]client.Value{replies[2].Elems, replies[6].Elems} {
 		if len(both) == 2 {
 			r.saw(a, floorA, both[0])
 			r.saw(b, floorB, both[1])
@@ -67,7 +67,7 @@ func (r *registers) round(c *wire.Conn) bool {
 }
 
 // saw takes a reply to a command that was sent when the register was known to have reached floor. Errors say nothing.
-func (r *registers) saw(key string, floor int64, v wire.Value) {
+func (r *registers) saw(key string, floor int64, v client.Value) {
 	n, err := strconv.ParseInt(string(v.Text), 10, 64)
 	if err != nil {
 		return
@@ -77,7 +77,7 @@ func (r *registers) saw(key string, floor int64, v wire.Value) {
 	if n < floor {
 		r.t.Errorf("%s is %d after it was %d", key, n, floor)
 	}
-	if r.floor[key] = max(r.floor[key], n); v.Kind == wire.Int {
+	if r.floor[key] = max(r.floor[key], n); v.Kind == client.Int {
 		if r.given[counted{key, n}] {
 			r.t.Errorf("two increments have made %s %d", key, n)
 		}

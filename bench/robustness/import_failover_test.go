@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/importer"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
 var immediateSync = []string{"--repl-diskless-sync", "no", "--hz", "100"}
@@ -201,7 +201,7 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 		for _, word := range strings.Fields(line) {
 			args = append(args, []byte(word))
 		}
-		if err := os.WriteFile(file, wire.Command(args...), 0o600); err != nil {
+		if err := os.WriteFile(file, client.Command(args...), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		fromFile := troupeImport(t, node, 1, "run BGREWRITEAOF", file, "--yes")
@@ -209,7 +209,7 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 		runLines(t, source, "FLUSHALL|MSET a 1 b 2|XADD x 1-1 f v")
 		troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
 		runLines(t, source, line)
-		patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+		patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 		live := troupeImport(t, node, 1, "only the commands and options of Redis 7.0", "status")
 		if !strings.Contains(fromFile, named) || !strings.Contains(live, named) {
 			t.Errorf("the errors do not name %s:\n%s\n%s", named, fromFile, live)

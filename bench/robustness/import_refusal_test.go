@@ -8,15 +8,15 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/importer"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
 // aofText encodes commands that are separated by "|".
 func aofText(lines string) string {
 	var text []byte
 	for line := range strings.SplitSeq(lines, "|") {
-		text = append(text, wire.Command(bytes.Fields([]byte(line))...)...)
+		text = append(text, client.Command(bytes.Fields([]byte(line))...)...)
 	}
 	return string(text)
 }
@@ -99,7 +99,7 @@ func TestImportEndsOnlyAtWriteToMissingDatabase(t *testing.T) {
 	awaitReply(t, node, "2", "DBSIZE")
 	// The source does not repeat SELECT when the link resumes.
 	send("CLIENT KILL TYPE replica|SET c 3")
-	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 	troupeImport(t, node, 1, "written to database 20", "status")
 	expectReply(t, node, "2", "DBSIZE")
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/importer"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
 // runLines sends commands that are separated by "|".
@@ -74,9 +74,9 @@ func TestFailedImportKeepsData(t *testing.T) {
 	for says, content := range map[string][]byte{
 		"ends too early": whole[:len(whole)/2],
 		"checksum":       bytes.Replace(whole, []byte("key:2999"), []byte("key:299x"), 1),
-		"does not have":  append(bytes.Clone(whole), wire.Command([]byte("JSON.SET"), []byte("k"))...),
+		"does not have":  append(bytes.Clone(whole), client.Command([]byte("JSON.SET"), []byte("k"))...),
 		"are distinct":   bytes.Repeat(whole, 2),
-		"WRONGTYPE":      append(bytes.Clone(whole), wire.Command([]byte("LPOP"), []byte("key:1"))...),
+		"WRONGTYPE":      append(bytes.Clone(whole), client.Command([]byte("LPOP"), []byte("key:1"))...),
 	} {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
@@ -99,7 +99,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 		[]string{"CLIENT", "KILL", "TYPE", "replica"}, []string{"SELECT", "19"}, []string{"SET", "k", "1"}, []string{"EXEC"}); err != nil {
 		t.Fatal(err)
 	}
-	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 	troupeImport(t, node, 1, "database 19", "status")
 	expectReply(t, node, "3000", "DBSIZE")
 }

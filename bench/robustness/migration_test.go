@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 var (
@@ -72,21 +72,21 @@ func (m *migration) chooseLimits(addr string, limits [][]string) {
 		m.Fatal(err)
 	}
 	for i, v := range replies[:len(encodingLimits)] {
-		if v.Kind == wire.Error {
+		if v.Kind == client.Error {
 			m.Fatalf("%q: %s", commands[i], v.Text)
 		}
 	}
 }
 
 // write sends random commands. They may fail because of the data, but not because they are malformed.
-func (m *migration) write(c *wire.Conn, commands [][]string) {
+func (m *migration) write(c *client.Conn, commands [][]string) {
 	replies, err := pipeline(c, commands...)
 	if err != nil {
 		m.Error(err)
 	}
 	for i, v := range replies {
 		for _, text := range []string{"ERR syntax", "ERR unknown", "ERR wrong number", "ERR Error compiling"} {
-			if v.Kind == wire.Error && strings.HasPrefix(string(v.Text), text) {
+			if v.Kind == client.Error && strings.HasPrefix(string(v.Text), text) {
 				m.Errorf("%.80q: %s", commands[i], v.Text)
 			}
 		}

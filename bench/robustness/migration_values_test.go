@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // keysPerType is how many keys of each type a database has, so that random commands meet existing values.
@@ -195,17 +195,17 @@ func (g generator) writes() (commands [][]string) {
 }
 
 // pipeline sends commands together and returns their replies, including error replies.
-func pipeline(c *wire.Conn, commands ...[]string) ([]wire.Value, error) {
+func pipeline(c *client.Conn, commands ...[]string) ([]client.Value, error) {
 	var text []byte
 	for _, command := range commands {
 		args := make([][]byte, len(command))
 		for i, word := range command {
 			args[i] = []byte(word)
 		}
-		text = append(text, wire.Command(args...)...)
+		text = append(text, client.Command(args...)...)
 	}
 	go func() { _ = c.SendRaw(text) }() // if it fails, so does a read
-	replies := make([]wire.Value, len(commands))
+	replies := make([]client.Value, len(commands))
 	for i := range replies {
 		var err error
 		if replies[i], err = c.Read(time.Minute); err != nil {
@@ -231,9 +231,9 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 	t.Helper()
 	c, all := dial(t, addr), map[string]string{}
 	defer c.Close()
-	ask := func(commands ...[]string) []wire.Value {
+	ask := func(commands ...[]string) []client.Value {
 		replies, err := pipeline(c, commands...)
-		if i := slices.IndexFunc(replies, func(v wire.Value) bool { return v.Kind == wire.Error }); err != nil || i >= 0 {
+		if i := slices.IndexFunc(replies, func(v client.Value) bool { return v.Kind == client.Error }); err != nil || i >= 0 {
 			t.Fatalf("%q at %s: %v %.200v", commands, addr, err, replies)
 		}
 		return replies
@@ -260,7 +260,7 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 }
 
 // describeValue returns lines that are equal for equal values, whatever server has them.
-func describeValue(t *testing.T, kind string, v wire.Value, f fidelity) (lines []string) {
+func describeValue(t *testing.T, kind string, v client.Value, f fidelity) (lines []string) {
 	switch kind {
 	case "string":
 		return []string{quoteReply(v)}
@@ -289,8 +289,8 @@ func describeValue(t *testing.T, kind string, v wire.Value, f fidelity) (lines [
 	return lines
 }
 
-func describeStream(s map[string]wire.Value, f fidelity) (lines []string) {
-	add := func(values ...wire.Value) { lines = append(lines, quoteReply(wire.Value{Elems: values})) }
+func describeStream(s map[string]client.Value, f fidelity) (lines []string) {
+	add := func(values ...client.Value) { lines = append(lines, quoteReply(client.Value{Elems: values})) }
 	add(s["length"], s["last-generated-id"], s["max-deleted-entry-id"], s["entries-added"])
 	exists := map[string]bool{}
 	for _, entry := range s["entries"].Elems {
@@ -318,15 +318,15 @@ func describeStream(s map[string]wire.Value, f fidelity) (lines []string) {
 	return lines
 }
 
-func namedFields(v wire.Value) map[string]wire.Value {
-	fields := map[string]wire.Value{}
+func namedFields(v client.Value) map[string]client.Value {
+	fields := map[string]client.Value{}
 	for pair := range slices.Chunk(v.Elems, 2) {
 		fields[string(pair[0].Text)] = pair[1]
 	}
 	return fields
 }
 
-func quoteReply(v wire.Value) string {
+func quoteReply(v client.Value) string {
 	if len(v.Elems) == 0 {
 		return strconv.Quote(string(v.Text))
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -52,7 +52,7 @@ func startNode(t testing.TB, args ...string) *target.Server {
 // infoField returns a field of INFO, "" where there is none.
 func infoField(t testing.TB, addr, field string) string {
 	t.Helper()
-	c, err := wire.Dial(addr, limit)
+	c, err := client.Dial(addr, limit)
 	if err != nil {
 		t.Error(err)
 		return ""
@@ -93,9 +93,9 @@ func testContext(t testing.TB) context.Context {
 	return ctx
 }
 
-func dial(t testing.TB, addr string) *wire.Conn {
+func dial(t testing.TB, addr string) *client.Conn {
 	t.Helper()
-	c, err := wire.Dial(addr, limit)
+	c, err := client.Dial(addr, limit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func dial(t testing.TB, addr string) *wire.Conn {
 }
 
 // do sends a command and returns its reply in one line.
-func do(t testing.TB, c *wire.Conn, args ...string) string {
+func do(t testing.TB, c *client.Conn, args ...string) string {
 	t.Helper()
 	v, err := c.Do(limit, args...)
 	if err != nil {

@@ -22,8 +22,8 @@ import (
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/wire"
 )
 
 const (
@@ -271,7 +271,7 @@ func (c *cluster) await(what string, look func() string) {
 }
 
 // ask sends one command on a connection of its own.
-func (n *node) ask(args ...string) (wire.Value, error) {
+func (n *node) ask(args ...string) (client.Value, error) {
 	return askAs(n, n.c.pass, args...)
 }
 
@@ -279,7 +279,7 @@ func (n *node) ask(args ...string) (wire.Value, error) {
 func (n *node) order(args ...string) string {
 	n.c.t.Helper()
 	v, err := n.ask(args...)
-	if err != nil || v.Kind == wire.Error {
+	if err != nil || v.Kind == client.Error {
 		n.c.t.Fatalf("%s: %v: %s %v", n.name, args, v.Format(), err)
 	}
 	return string(v.Text)
@@ -288,7 +288,7 @@ func (n *node) order(args ...string) string {
 // status is how the cluster is, as this node sees it.
 func (n *node) status() (*session.ClusterStatus, error) {
 	v, err := n.ask("TROUPE", "STATUS")
-	if err == nil && v.Kind == wire.Error {
+	if err == nil && v.Kind == client.Error {
 		err = fmt.Errorf("%s", v.Text)
 	}
 	st := &session.ClusterStatus{}

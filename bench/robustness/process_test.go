@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // A node that is told to stop answers what it has taken, closes every connection
@@ -59,15 +59,15 @@ func signal(t *testing.T, p *process, s syscall.Signal) {
 	}
 }
 
-func clientsInEveryState(t *testing.T, addr string) map[string]*wire.Conn {
+func clientsInEveryState(t *testing.T, addr string) map[string]*client.Conn {
 	t.Helper()
-	open := map[string]*wire.Conn{}
+	open := map[string]*client.Conn{}
 	for _, state := range []string{"idle", "in MULTI", "subscribed", "blocked", "half a command"} {
 		open[state] = dial(t, addr)
 		do(t, open[state], "PING")
 	}
 	do(t, open["in MULTI"], "MULTI")
-	if got := do(t, open["subscribed"], "SUBSCRIBE", "news"); got[0] == wire.Error {
+	if got := do(t, open["subscribed"], "SUBSCRIBE", "news"); got[0] == client.Error {
 		t.Errorf("SUBSCRIBE: %s", got)
 	}
 	send(t, open["blocked"], "BLPOP", "nothing-here", "0")
@@ -78,10 +78,10 @@ func clientsInEveryState(t *testing.T, addr string) map[string]*wire.Conn {
 	return open
 }
 
-func expectClosed(t *testing.T, state string, c *wire.Conn) {
+func expectClosed(t *testing.T, state string, c *client.Conn) {
 	t.Helper()
 	v, err := c.Read(limit)
-	if err == nil && state == "blocked" && v.Kind == wire.Error && strings.HasPrefix(string(v.Text), "UNBLOCKED") {
+	if err == nil && state == "blocked" && v.Kind == client.Error && strings.HasPrefix(string(v.Text), "UNBLOCKED") {
 		_, err = c.Read(limit)
 	}
 	if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
@@ -107,7 +107,7 @@ func TestStopsCleanlyUnderLoad(t *testing.T) {
 					}
 					return
 				}
-				if v.Kind != wire.Int || string(v.Text) != strconv.Itoa(n+1) {
+				if v.Kind != client.Int || string(v.Text) != strconv.Itoa(n+1) {
 					t.Errorf("reply %d is %s", n+1, v.Format())
 				}
 				if n == 100 {

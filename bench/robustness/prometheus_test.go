@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // queries are those of Grafana's dashboard 763 for redis_exporter (its repository's contrib folder), and the metrics that
@@ -117,20 +117,20 @@ func TestPrometheus(t *testing.T) {
 		pages = append(pages, n.page())
 	}
 	p := scrapes(t, pages...)
-	client := c.nodes[0].client(3)
-	go client.BLPop(t.Context(), 0, "nothing")
+	cli := c.nodes[0].client(3)
+	go cli.BLPop(t.Context(), 0, "nothing")
 	load := func() {
-		client.Set(t.Context(), "brief", 1, time.Millisecond)
+		cli.Set(t.Context(), "brief", 1, time.Millisecond)
 		for i := range 300 {
 			key := fmt.Sprint("k", i)
-			client.Set(t.Context(), key, i, time.Duration(i%2)*time.Hour)
-			client.Get(t.Context(), key)
-			client.Get(t.Context(), "none"+key)
+			cli.Set(t.Context(), key, i, time.Duration(i%2)*time.Hour)
+			cli.Get(t.Context(), key)
+			cli.Get(t.Context(), "none"+key)
 		}
 	}
 	for _, q := range queries {
 		if strings.Contains(q, "evicted") {
-			client.Do(t.Context(), "CONFIG", "SET", "maxmemory-policy", "volatile-random", "maxmemory", "1")
+			cli.Do(t.Context(), "CONFIG", "SET", "maxmemory-policy", "volatile-random", "maxmemory", "1")
 		}
 		found := func() bool {
 			for _, s := range p.query(q) {
@@ -146,11 +146,11 @@ func TestPrometheus(t *testing.T) {
 				break
 			}
 		}
-		client.ConfigSet(t.Context(), "maxmemory", "0")
+		cli.ConfigSet(t.Context(), "maxmemory", "0")
 	}
-	client.Del(t.Context(), "brief")
+	cli.Del(t.Context(), "brief")
 	// Each node tells of its own keys, so that the sum is that of the cluster.
-	want := client.DBSize(t.Context()).Val()
+	want := cli.DBSize(t.Context()).Val()
 	c.await("all keys in Prometheus", func() string {
 		for _, s := range p.query("sum(redis_db_keys)") {
 			if s.number() == float64(want) {
@@ -159,7 +159,7 @@ func TestPrometheus(t *testing.T) {
 		}
 		return fmt.Sprintf("INFO has %d", want)
 	})
-	if v, err := wire.Dial(c.nodes[1].slotsAddr(), limit); err == nil {
+	if v, err := client.Dial(c.nodes[1].slotsAddr(), limit); err == nil {
 		defer v.Close()
 		info, _ := v.Do(limit, "INFO", "keyspace")
 		own := p.query(fmt.Sprintf(`redis_db_keys{instance="%s"}`, strings.TrimPrefix(pages[1], "http://")))

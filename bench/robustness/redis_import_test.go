@@ -14,8 +14,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/importer"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
 	"github.com/troupedb/troupe/shard/slot"
 )
 
@@ -35,7 +35,7 @@ func troupeImport(t *testing.T, addr string, code int, says string, args ...stri
 	return text
 }
 
-func importStatus(t *testing.T, addr string) (st importer.Status) {
+func importStatus(t *testing.T, addr string) (st upstream.Status) {
 	t.Helper()
 	if err := json.Unmarshal(must(t, addr, "TROUPE", "IMPORT", "STATUS").Text, &st); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func awaitSync(t *testing.T, addr string, syncs int) {
 	t.Helper()
 	patiently(t, "an import that follows", func() bool {
 		st := importStatus(t, addr)
-		return st.Phase == importer.Following && st.Syncs >= syncs
+		return st.Phase == upstream.Following && st.Syncs >= syncs
 	})
 }
 
@@ -75,7 +75,7 @@ func TestImport(t *testing.T) {
 	troupeImport(t, first, 1, "WRONGPASS", "redis://mover:wrong@"+source)
 	troupeImport(t, first, 1, "--yes", from)
 	troupeImport(t, first, 0, "follows each change", from, "--yes")
-	if v, err := blocked.Read(limit); v.Kind != wire.Error {
+	if v, err := blocked.Read(limit); v.Kind != client.Error {
 		t.Errorf("a client that was blocked gets %s %v", v.Format(), err)
 	}
 	for _, key := range accounts {
@@ -132,7 +132,7 @@ func TestImportNeverDiffersSilently(t *testing.T) {
 
 	run(node, "SET l text")
 	run(source, "RPUSH l c")
-	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == importer.Failed })
+	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 	troupeImport(t, node, 1, `"RPUSH l" has failed here: WRONGTYPE`, "status")
 	troupeImport(t, node, 1, "does not follow", "switch")
 	awaitField(t, node, "master_link_status", "down")
@@ -241,7 +241,7 @@ func TestImportFiles(t *testing.T) {
 	}
 	aof := func(lines string) (b []byte) {
 		for line := range bytes.SplitSeq([]byte(lines), []byte("|")) {
-			b = append(b, wire.Command(bytes.Fields(line)...)...)
+			b = append(b, client.Command(bytes.Fields(line)...)...)
 		}
 		return b
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // What the tests of replication with Redis servers share.
@@ -43,12 +43,12 @@ func startRedis(t *testing.T, args ...string) *target.Server {
 }
 
 // must sends a command on a connection of its own, and fails the test on an error reply.
-func must(t testing.TB, addr string, args ...string) wire.Value {
+func must(t testing.TB, addr string, args ...string) client.Value {
 	t.Helper()
 	c := dial(t, addr)
 	defer c.Close()
 	v, err := c.Do(patience, args...)
-	if err != nil || v.Kind == wire.Error {
+	if err != nil || v.Kind == client.Error {
 		t.Fatalf("%.200q at %s: %s %v", args, addr, v.Format(), err)
 	}
 	return v
@@ -178,7 +178,7 @@ func keepWriting(t *testing.T, c redis.UniversalClient, transfers bool) (stop fu
 }
 
 // audit fails the test if the accounts at a server do not add up.
-func audit(t *testing.T, c *wire.Conn) {
+func audit(t *testing.T, c *client.Conn) {
 	t.Helper()
 	v, err := c.Do(limit, append([]string{"MGET"}, accounts...)...)
 	sum := 0

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 var (
@@ -33,7 +33,7 @@ func TestImportSpeed(t *testing.T) {
 		addrs = append(addrs, n.addr())
 	}
 	written, began := make(chan int, 1), time.Now()
-	go func(c *wire.Conn) { written <- writeSteadily(c) }(dial(t, source))
+	go func(c *client.Conn) { written <- writeSteadily(c) }(dial(t, source))
 	measure := func(what string, addrs []string, work func()) {
 		began, cpu := time.Now(), cpuSeconds(t, addrs)
 		work()
@@ -53,7 +53,7 @@ func TestImportSpeed(t *testing.T) {
 const steadyBatch, steadyEvery = 100, 5 * time.Millisecond
 
 // writeSteadily writes batches until one is refused, and returns how many were not.
-func writeSteadily(c *wire.Conn) (batches int) {
+func writeSteadily(c *client.Conn) (batches int) {
 	for began := time.Now(); ; batches++ {
 		time.Sleep(time.Until(began.Add(time.Duration(batches) * steadyEvery)))
 		var text []byte
@@ -62,7 +62,7 @@ func writeSteadily(c *wire.Conn) (batches int) {
 		}
 		_ = c.SendRaw(append(text, "INCR batches\r\n"...)) // else no reply comes
 		for range steadyBatch {
-			if v, err := c.Read(syncLimit); err != nil || v.Kind == wire.Error {
+			if v, err := c.Read(syncLimit); err != nil || v.Kind == client.Error {
 				return batches
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 const (
@@ -21,9 +21,9 @@ const (
 func compareSorts(t *testing.T, oracle, addr string, seed uint64) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
-	var servers [2]*wire.Conn
+	var servers [2]*client.Conn
 	for i, a := range []string{oracle, addr} {
-		c, err := wire.Dial(a, limit)
+		c, err := client.Dial(a, limit)
 		if err != nil {
 			t.Fatal(err)
 		}

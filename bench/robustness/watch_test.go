@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 var scripts = flag.Int("scripts", 40, "random scripts of WATCH and EXEC, and of blocked clients")
@@ -47,10 +47,10 @@ func TestWatchAcrossShards(t *testing.T) {
 func compareScript(t *testing.T, oracle, addr string, shards int, seed uint64) (aborted, passed int) {
 	t.Helper()
 	s := &watchScript{rand: rand.New(rand.NewPCG(seed, 0)), keys: spreadKeys("w", scriptKeys, shards)}
-	var servers [2][scriptClients]*wire.Conn
+	var servers [2][scriptClients]*client.Conn
 	for i, a := range []string{oracle, addr} {
 		for j := range scriptClients {
-			c, err := wire.Dial(a, limit)
+			c, err := client.Dial(a, limit)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -12,25 +12,25 @@ import (
 // late, and each at its own time.
 type controlPlane struct {
 	w               *World
-	topo            directory.Topology
+	topo            topology.Topology
 	acked           []int64 // by number: when a heartbeat was acknowledged last
 	moves           uint64
-	lastIncarnation directory.IncarnationID
-	processes       map[directory.IncarnationID]*process // all that there were
-	catalog         *realCatalog                         // what stands behind it in a whole world, else nil
-	switchover      *simpleSwitchover                    // that is under way, nil: none
+	lastIncarnation topology.IncarnationID
+	processes       map[topology.IncarnationID]*process // all that there were
+	catalog         *realCatalog                        // what stands behind it in a whole world, else nil
+	switchover      *simpleSwitchover                   // that is under way, nil: none
 }
 
 // found makes the cluster of all nodes, with the shards spread evenly.
 func (a *controlPlane) bootstrap() {
-	a.topo = directory.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]directory.Assignment, a.w.o.Setup.shards)}
-	a.acked, a.processes = make([]int64, len(a.w.nodes)), map[directory.IncarnationID]*process{}
+	a.topo = topology.Topology{Slots: a.w.o.Setup.slots, Epoch: 1, ClusterVersion: catalog.ClusterVersion, Assignments: make([]topology.Assignment, a.w.o.Setup.shards)}
+	a.acked, a.processes = make([]int64, len(a.w.nodes)), map[topology.IncarnationID]*process{}
 	for _, n := range a.w.nodes[1:] {
-		a.topo.Members = append(a.topo.Members, directory.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Capabilities: directory.Capabilities{DiskID: n.p.dataDirID()}})
+		a.topo.Members = append(a.topo.Members, topology.Member{Number: n.number, Incarnation: n.p.incarnation, IncarnationID: a.nextIncarnation(), Capabilities: topology.Capabilities{DiskID: n.p.dataDirID()}})
 		a.acked[n.number], a.processes[a.lastIncarnation] = a.w.now, n.p
 	}
 	for i := range a.topo.Assignments {
-		a.topo.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(1 + i%a.w.o.Nodes), Epoch: 1, SinceEpoch: 1}
+		a.topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(1 + i%a.w.o.Nodes), Epoch: 1, SinceEpoch: 1}
 	}
 	if a.w.o.RealCatalog {
 		a.catalog = newRealCatalog(a.w)
@@ -50,14 +50,14 @@ func (a *controlPlane) bootstrap() {
 	}
 }
 
-func (a *controlPlane) nextIncarnation() directory.IncarnationID {
+func (a *controlPlane) nextIncarnation() topology.IncarnationID {
 	a.lastIncarnation++
 	a.topo.LastIncarnationID = a.lastIncarnation
 	return a.lastIncarnation
 }
 
 // copyFor returns the directory as a node gets it.
-func (a *controlPlane) topologyFor(n directory.MemberNumber) *directory.Topology {
+func (a *controlPlane) topologyFor(n topology.MemberNumber) *topology.Topology {
 	d := a.topo
 	d.Self, d.Members, d.Assignments = n, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	return &d
@@ -86,7 +86,7 @@ func (a *controlPlane) lag() int64 {
 	return a.w.between(1, 100)
 }
 
-func (a *controlPlane) sendTopology(p *process, d *directory.Topology, ms int64) {
+func (a *controlPlane) sendTopology(p *process, d *topology.Topology, ms int64) {
 	a.w.after(ms, func() {
 		switch {
 		case p.dead:
@@ -113,10 +113,10 @@ func (a *controlPlane) heartbeat(p *process, seq uint64) {
 	case p.incarnation > m.Incarnation:
 		a.join(m, p)
 		return
-	case m.State == directory.Down:
+	case m.State == topology.Down:
 		a.w.Stats.Ups++
 		a.w.trace("node %d is up", p.number)
-		m.State, m.Since, a.acked[p.number] = directory.Up, a.w.now, a.w.now
+		m.State, m.Since, a.acked[p.number] = topology.Up, a.w.now, a.w.now
 		a.publish()
 		return
 	}
@@ -128,17 +128,17 @@ func (a *controlPlane) heartbeat(p *process, seq uint64) {
 }
 
 // join takes a node back whose process was started again: its shards are empty, but for what its disk has.
-func (a *controlPlane) join(m *directory.Member, p *process) {
+func (a *controlPlane) join(m *topology.Member, p *process) {
 	if a.w.o.Replicated && m.Incarnation != 0 {
 		a.failOver(m) // whose last process has ended
 	}
 	a.w.trace("node %d joins again", p.number)
 	if m.DiskID != 0 {
-		a.topo.PreviousIncarnations = append(slices.Clone(a.topo.PreviousIncarnations), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
+		a.topo.PreviousIncarnations = append(slices.Clone(a.topo.PreviousIncarnations), topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	}
 	m.IncarnationID = a.nextIncarnation()
 	a.processes[m.IncarnationID] = p
-	m.Incarnation, m.State, m.Since = p.incarnation, directory.Up, a.w.now
+	m.Incarnation, m.State, m.Since = p.incarnation, topology.Up, a.w.now
 	a.acked[p.number] = a.w.now
 	for i := range a.topo.Assignments {
 		assigned := &a.topo.Assignments[i]
@@ -162,13 +162,13 @@ func (a *controlPlane) tick() {
 	}
 	for i := range a.topo.Members {
 		m := &a.topo.Members[i]
-		if m.State == directory.Up && a.w.now-a.acked[m.Number] >= catalog.DownAfter {
+		if m.State == topology.Up && a.w.now-a.acked[m.Number] >= catalog.DownAfter {
 			a.w.Stats.Downs++
 			a.w.trace("node %d is down", m.Number)
-			m.State, m.Since = directory.Down, a.w.now
+			m.State, m.Since = topology.Down, a.w.now
 			a.publish()
 		}
-		if a.w.o.Replicated && m.State == directory.Down && m.Incarnation != 0 {
+		if a.w.o.Replicated && m.State == topology.Down && m.Incarnation != 0 {
 			a.failOver(m)
 		}
 	}
@@ -186,7 +186,7 @@ func (a *controlPlane) unsettled() bool {
 		}
 	}
 	for _, m := range a.topo.Members {
-		if n := a.w.nodes[m.Number]; m.State != directory.Up || n.p == nil || n.p.incarnation != m.Incarnation {
+		if n := a.w.nodes[m.Number]; m.State != topology.Up || n.p == nil || n.p.incarnation != m.Incarnation {
 			return true
 		}
 	}
@@ -199,7 +199,7 @@ func (a *controlPlane) startMove() {
 	to := a.w.randomNode().number
 	assigned := &a.topo.Assignments[i]
 	from := a.topo.Member(assigned.Primary)
-	if a.switchover != nil || to == assigned.Primary || assigned.MoveTarget != 0 || a.topo.Member(to).State != directory.Up || from.State != directory.Up {
+	if a.switchover != nil || to == assigned.Primary || assigned.MoveTarget != 0 || a.topo.Member(to).State != topology.Up || from.State != topology.Up {
 		return
 	}
 	if a.w.o.Faults.DoubleFailure > 0 && a.catalog.state.MoveReducesReplication(a.catalog.state.ByNumber(from.Number), a.catalog.state.ByNumber(to)) {
@@ -230,7 +230,7 @@ func (a *controlPlane) proposeMoveEnd(p *process, m *move, commit bool) {
 // endMove is the switch to the target of a move, or gives the move up.
 func (a *controlPlane) endMove(shard int, move uint64, commit bool) bool {
 	assigned := &a.topo.Assignments[shard]
-	if assigned.MoveTarget == 0 || assigned.MoveID != move || commit && a.topo.Member(assigned.MoveTarget).State == directory.Down {
+	if assigned.MoveTarget == 0 || assigned.MoveID != move || commit && a.topo.Member(assigned.MoveTarget).State == topology.Down {
 		return false
 	}
 	if commit {

@@ -9,10 +9,10 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data"
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/persist"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // At each crash, and now and then while a process runs, the simulator reads a copy of its disk as the next process would. The log must
@@ -64,7 +64,7 @@ func digestOf(ks *keyspace.Keyspace) (sum uint64) {
 }
 
 // load reads a disk, which it changes, and returns where its log ends. The caller closes what was found.
-func load(image *disk.Memory) (found *persist.Restored, end uint64, err error) {
+func load(image *vfs.Memory) (found *persist.Restored, end uint64, err error) {
 	log := changelog.New()
 	store, found, err := persist.Open(persist.Options{FS: image, Log: log, Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never})
 	if err != nil {
@@ -91,7 +91,7 @@ func (d *storeDriver) audit() {
 }
 
 // examine reads a disk, whose log must not end before a position, and returns where it does.
-func (d *storeDriver) verifyImage(image *disk.Memory, minimum uint64, how string) (end uint64) {
+func (d *storeDriver) verifyImage(image *vfs.Memory, minimum uint64, how string) (end uint64) {
 	p := d.p
 	names, _ := image.List()
 	found, end, err := load(image)
@@ -125,7 +125,7 @@ func (d *storeDriver) compare(found *persist.Restored, end, minimum uint64, how 
 }
 
 // outage returns what a loss of power leaves of the disk.
-func (d *storeDriver) powerLossImage() *disk.Memory {
+func (d *storeDriver) powerLossImage() *vfs.Memory {
 	left := d.p.node.disk.AfterPowerLoss(d.p.w.rng.Uint64())
 	for _, h := range d.files.holes {
 		if b, err := left.ReadFile(h.name); err == nil {

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -148,7 +148,7 @@ type peerLinks struct{ p *process }
 
 // Order implements coordinator.Peers and coordinator.Driver: the order travels as bytes, and
 // what is known at once comes back.
-func (l peerLinks) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
+func (l peerLinks) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	p := l.p
 	s := p.connTo(to)
 	if s == nil || p.dead {
@@ -213,7 +213,7 @@ func scribble(o *engine.SagaRequest) {
 }
 
 // Answer implements coordinator.Peers.
-func (l peerLinks) SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool {
+func (l peerLinks) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
 	s := l.p.connTo(to)
 	if s == nil {
 		return false
@@ -234,16 +234,16 @@ func (p *process) handleResponse(b []byte) {
 }
 
 // RemoveWaiter implements coordinator.Peers.
-func (l peerLinks) RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
+func (l peerLinks) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
 	return l.sendKeyOp(to, shard, db, key, func(e *engine.Engine, k *keyspace.Key) { e.RemoveSagaWaiter(k, id) })
 }
 
 // Unwatch implements coordinator.Peers.
-func (l peerLinks) Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool {
+func (l peerLinks) Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool {
 	return l.sendKeyOp(to, shard, db, key, (*engine.Engine).Unwatch)
 }
 
-func (l peerLinks) sendKeyOp(to directory.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key)) bool {
+func (l peerLinks) sendKeyOp(to topology.MemberNumber, shard, db int, key []byte, f func(*engine.Engine, *keyspace.Key)) bool {
 	s := l.p.connTo(to)
 	if s == nil {
 		return false
@@ -261,10 +261,10 @@ func (l peerLinks) sendKeyOp(to directory.MemberNumber, shard, db int, key []byt
 }
 
 // Suspected implements coordinator.Peers.
-func (l peerLinks) Suspected(to directory.MemberNumber) bool { return l.p.suspected[to] }
+func (l peerLinks) Suspected(to topology.MemberNumber) bool { return l.p.suspected[to] }
 
 // Reachable implements coordinator.Peers.
-func (l peerLinks) Reachable(to directory.MemberNumber) bool { return l.p.connTo(to) != nil }
+func (l peerLinks) Reachable(to topology.MemberNumber) bool { return l.p.connTo(to) != nil }
 
 // Post implements coordinator.Driver.
 func (l peerLinks) Post(f func()) { l.p.after(l.p.w.delay(), func() { l.p.runCoordinator(f) }) }

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/troupedb/troupe/gateway/partner/takeover"
+	"github.com/troupedb/troupe/coordinator/replication/failover"
 	"github.com/troupedb/troupe/shard/replay"
 )
 
@@ -149,7 +149,7 @@ func (r *replica) awaitApplied(count *int) {
 type awaitedReplica struct{ *replica }
 
 // With implements takeover.Copy.
-func (e awaitedReplica) WithLog(f func(takeover.Log)) {
+func (e awaitedReplica) WithLog(f func(failover.Log)) {
 	e.replica.awaitApplied(&e.at.w.Stats.LatePromotions)
 	e.replica.WithLog(f)
 }

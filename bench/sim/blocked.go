@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
@@ -134,7 +134,7 @@ func (c *client) timeOut(wait *blockedWait) {
 // replaced is after a new directory: clients that wait for keys of shards that are
 // elsewhere, or empty now, begin anew, as these have forgotten them, and so do those
 // that wait for a node which has gone down.
-func (c *client) onTopologyChange(before, now *directory.Topology) {
+func (c *client) onTopologyChange(before, now *topology.Topology) {
 	was := make([]uint64, len(before.Assignments))
 	for i := range was {
 		was[i] = before.Assignments[i].Epoch
@@ -144,10 +144,10 @@ func (c *client) onTopologyChange(before, now *directory.Topology) {
 	}
 }
 
-func (c *client) waitsOnDownNode(before, now *directory.Topology) bool {
+func (c *client) waitsOnDownNode(before, now *topology.Topology) bool {
 	return slices.ContainsFunc(c.wait.b.Keys, func(key []byte) bool {
 		primary := now.Assignments[c.w.o.Setup.slots.Shard(slotOf(key))].Primary
-		return now.Member(primary).State == directory.Down && before.Member(primary).State != directory.Down
+		return now.Member(primary).State == topology.Down && before.Member(primary).State != topology.Down
 	})
 }
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -49,12 +49,12 @@ const (
 
 // describe returns what a process says of itself.
 func (p *process) describe() catalog.Member {
-	return catalog.Member{RaftID: uint64(p.number), Member: directory.Member{
-		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Capabilities: directory.Capabilities{DiskID: p.dataDirID()},
+	return catalog.Member{RaftID: uint64(p.number), Member: topology.Member{
+		ID: memberID(p.number), Name: fmt.Sprint("node", p.number), Incarnation: p.incarnation, Capabilities: topology.Capabilities{DiskID: p.dataDirID()},
 	}}
 }
 
-func memberID(n directory.MemberNumber) string { return fmt.Sprintf("%040x", int(n)) }
+func memberID(n topology.MemberNumber) string { return fmt.Sprintf("%040x", int(n)) }
 
 // newAgreement returns the catalog of a cluster of all nodes, with the shards spread evenly.
 func newRealCatalog(w *World) *realCatalog {
@@ -67,7 +67,7 @@ func newRealCatalog(w *World) *realCatalog {
 		apply(catalog.NewJoin(n.p.describe(), nil, w.now))
 	}
 	for i := range w.o.Setup.shards {
-		if to := directory.MemberNumber(1 + i%w.o.Nodes); to != 1 {
+		if to := topology.MemberNumber(1 + i%w.o.Nodes); to != 1 {
 			apply(catalog.NewMoveCommit(i, apply(catalog.NewMoveBegin(i, 1, memberID(to))).Move))
 		}
 	}
@@ -90,7 +90,7 @@ func (c *realCatalog) publish() {
 }
 
 // known returns a member as a process knows it.
-func (c *realCatalog) memberSeenBy(p *process, n directory.MemberNumber) *catalog.Member {
+func (c *realCatalog) memberSeenBy(p *process, n topology.MemberNumber) *catalog.Member {
 	return &c.members[p.env.Topology.Load().Epoch][n-1]
 }
 
@@ -241,7 +241,7 @@ func (c *realCatalog) join(p *process) {
 	e.GetJoin().Ended = p.lastEnded()
 	for i := range w.o.Setup.shards {
 		if retained, ok := p.recovered[i]; ok {
-			catalog.AddStoredShards(e, []directory.StoredShard{{Shard: i, Epoch: retained.Epoch, MoveID: retained.Move}})
+			catalog.AddStoredShards(e, []topology.StoredShard{{Shard: i, Epoch: retained.Epoch, MoveID: retained.Move}})
 		}
 	}
 	catalog.RestartInfo{BootID: n.boot, TruncatedAt: n.truncatedAt}.AddTo(e)

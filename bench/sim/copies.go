@@ -3,15 +3,15 @@ package sim
 import (
 	"log/slog"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/persist"
 	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // In worlds with copies a node's log is at its partner, which is the next node that is up, instead of on a disk: what is written
@@ -19,16 +19,16 @@ import (
 
 // copied is what a process has to do with copies.
 type replicationState struct {
-	image       *disk.Memory // its log as its partner has it, nil: the process writes that still
-	superseded  bool         // another node has taken it over, so that nothing of it counts any more
-	promoted    map[directory.IncarnationID]*coordinator.RecoveredState
+	image       *vfs.Memory // its log as its partner has it, nil: the process writes that still
+	superseded  bool        // another node has taken it over, so that nothing of it counts any more
+	promoted    map[topology.IncarnationID]*coordinator.RecoveredState
 	senders     []*replicaSender      // in a whole world, as are these:
 	replicas    map[*process]*replica // of the logs of others
 	logEnd      *uint64               // where its log ends for good, nil: nobody has taken that over
 	lateCommits []lateCommit
 	promotion   promotion
 	switchoverState
-	switchoverImages map[int]*disk.Memory // by shard: the log of who has handed it over
+	switchoverImages map[int]*vfs.Memory // by shard: the log of who has handed it over
 }
 
 // lateCommit is one of a process that was taken over already. A holder's copy may still get it.
@@ -49,13 +49,13 @@ func (p *process) supersede() {
 func (a *controlPlane) assignReplicas() {
 	changed := false
 	for i := range a.topo.Members {
-		m, next := &a.topo.Members[i], directory.Replica{}
+		m, next := &a.topo.Members[i], topology.Replica{}
 		for k := 1; k < len(a.topo.Members) && next.Member == 0; k++ {
-			if o := &a.topo.Members[(i+k)%len(a.topo.Members)]; o.State == directory.Up {
-				next = directory.Replica{Member: o.Number, IncarnationID: o.IncarnationID}
+			if o := &a.topo.Members[(i+k)%len(a.topo.Members)]; o.State == topology.Up {
+				next = topology.Replica{Member: o.Number, IncarnationID: o.IncarnationID}
 			}
 		}
-		if m.State == directory.Up && m.InSync[0] != next {
+		if m.State == topology.Up && m.InSync[0] != next {
 			m.InSync[0], changed = next, true
 		}
 	}
@@ -65,9 +65,9 @@ func (a *controlPlane) assignReplicas() {
 }
 
 // takeOver gives the shards of a member whose process has ended, or counts as such, to its partner.
-func (a *controlPlane) failOver(m *directory.Member) {
+func (a *controlPlane) failOver(m *topology.Member) {
 	successor, was := a.topo.Member(m.InSync[0].Member), a.processes[m.IncarnationID]
-	if successor == nil || successor.State != directory.Up || successor.IncarnationID != m.InSync[0].IncarnationID || was == nil {
+	if successor == nil || successor.State != topology.Up || successor.IncarnationID != m.InSync[0].IncarnationID || was == nil {
 		return
 	}
 	a.w.Stats.Failovers++
@@ -84,7 +84,7 @@ func (a *controlPlane) failOver(m *directory.Member) {
 			s.Epoch++
 		}
 	}
-	former := []directory.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: successor.Number, ResolvedAs: m.IncarnationID, SourceLog: m.IncarnationID}}
+	former := []topology.PreviousIncarnation{{IncarnationID: m.IncarnationID, Member: successor.Number, ResolvedAs: m.IncarnationID, SourceLog: m.IncarnationID}}
 	for _, f := range a.topo.PreviousIncarnations {
 		if f.Member == m.Number {
 			f.Member, f.SourceLog = successor.Number, m.IncarnationID
@@ -92,12 +92,12 @@ func (a *controlPlane) failOver(m *directory.Member) {
 		former = append(former, f)
 	}
 	a.topo.PreviousIncarnations = former
-	m.Incarnation, m.IncarnationID, m.InSync = 0, a.nextIncarnation(), [directory.MaxReplicationFactor - 1]directory.Replica{}
+	m.Incarnation, m.IncarnationID, m.InSync = 0, a.nextIncarnation(), [topology.MaxReplicationFactor - 1]topology.Replica{}
 	a.publish()
 }
 
 // read returns what another process's log has come to.
-func (p *process) readLog(image *disk.Memory) *replay.State {
+func (p *process) readLog(image *vfs.Memory) *replay.State {
 	store, found, err := persist.Open(persist.Options{
 		FS: image.AfterProcessExit(), Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Never,
 	})
@@ -110,7 +110,7 @@ func (p *process) readLog(image *disk.Memory) *replay.State {
 }
 
 // adopt makes a copy the shard's data. This node's partner has it at once.
-func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspace) {
+func (s *shardNode) adopt(assigned *topology.Assignment, data *keyspace.Keyspace) {
 	if s.p.w.o.RealCatalog { // or is filled
 		s.engine.Adopt(data, changelog.Promoted, s.p.clock())
 		s.p.driver.markUncheckpointed(s.index)
@@ -121,7 +121,7 @@ func (s *shardNode) adopt(assigned *directory.Assignment, data *keyspace.Keyspac
 }
 
 // remains returns what this process has of another one that it has taken over.
-func (p *process) recoveredState(of directory.IncarnationID) *coordinator.RecoveredState {
+func (p *process) recoveredState(of topology.IncarnationID) *coordinator.RecoveredState {
 	if r := p.promoted[of]; r != nil {
 		return r
 	}
@@ -144,7 +144,7 @@ func (p *process) recoveredState(of directory.IncarnationID) *coordinator.Recove
 		return nil
 	}
 	if p.promoted == nil {
-		p.promoted = map[directory.IncarnationID]*coordinator.RecoveredState{}
+		p.promoted = map[topology.IncarnationID]*coordinator.RecoveredState{}
 	}
 	p.promoted[of] = r
 	r.RestoreParticipants(p.sagas)
@@ -153,7 +153,7 @@ func (p *process) recoveredState(of directory.IncarnationID) *coordinator.Recove
 }
 
 // takeOver opens a shard with what a process of another node had; false: that had nothing.
-func (s *shardNode) openPromoted(assigned *directory.Assignment) bool {
+func (s *shardNode) openPromoted(assigned *topology.Assignment) bool {
 	p := s.p
 	retained := p.recoveredState(assigned.PromotedFrom).ClaimShard(s.index)
 	defer retained.Txns.ShardDone(s.index)

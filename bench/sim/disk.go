@@ -4,9 +4,9 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
-	"github.com/troupedb/troupe/coordinator/marks"
+	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
@@ -27,8 +27,8 @@ type storage struct {
 	recoveredTxns  *coordinator.RecoveredTxns
 	recovered      map[int]replay.Shard // what an earlier process had, until the directory tells what to do with it
 	waiting        []output
-	recoveryPoints *marks.Node  // nil: there are no blackouts
-	driver         *storeDriver // nil: nothing is synced but for marks, and the disk never fails
+	recoveryPoints *recovery.Node // nil: there are no blackouts
+	driver         *storeDriver   // nil: nothing is synced but for marks, and the disk never fails
 	replicationState
 }
 
@@ -177,13 +177,13 @@ func (s *storage) dataDirID() uint64 {
 }
 
 // has tells whether the disk has the data of a shard.
-func (s *storage) hasShard(shard int, assigned *directory.Assignment) bool {
+func (s *storage) hasShard(shard int, assigned *topology.Assignment) bool {
 	retained, ok := s.recovered[shard]
-	return ok && assigned.Matches(directory.StoredShard{Shard: shard, Epoch: retained.Epoch, MoveID: retained.Move})
+	return ok && assigned.Matches(topology.StoredShard{Shard: shard, Epoch: retained.Epoch, MoveID: retained.Move})
 }
 
 // revive opens a shard with what an earlier process had, if that is its data; false: it is not.
-func (s *shardNode) openRecovered(assigned *directory.Assignment) bool {
+func (s *shardNode) openRecovered(assigned *topology.Assignment) bool {
 	p := s.p
 	if assigned.FromSwitchover() && p.w.o.RealCatalog {
 		return s.openAfterSwitchover(assigned)

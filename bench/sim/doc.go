@@ -12,7 +12,7 @@
 // catalog's leases. The data of a move goes in one piece.
 //
 // In whole worlds the arbiter is the product's catalog, whose leader is one of the processes and fails with it (catalog.go). There
-// partners are filled, added and dropped as in gateway/partner, with the product's walks, frames and standbys (partner.go, link.go),
+// partners are filled, added and dropped as in coordinator/replication, with the product's walks, frames and standbys (partner.go, link.go),
 // and all machines may lose their power and go back to the product's marks (power.go). In the other worlds the arbiter never fails.
 //
 // # What goes wrong

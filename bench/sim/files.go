@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // files are a node's disk as one process uses it. A job waits at each change, but for those of the log's files, which the store makes
 // with its mutex held. What a process has written and not synced stays so when it crashes.
 type faultyFS struct {
-	*disk.Memory
+	*vfs.Memory
 	d         *storeDriver
 	fullUntil int64
 	newest    string               // the segment that was created last
@@ -79,7 +79,7 @@ func (f *faultyFS) change(waits bool, do func() error) error {
 }
 
 // Create implements disk.FS.
-func (f *faultyFS) Create(name string) (disk.File, error) {
+func (f *faultyFS) Create(name string) (vfs.File, error) {
 	h := &faultyFile{f: f, name: name}
 	return h, f.change(!isSegment(name), func() (err error) {
 		if h.File, err = f.Memory.Create(name); err == nil {
@@ -94,7 +94,7 @@ func (f *faultyFS) Create(name string) (disk.File, error) {
 }
 
 // Append implements disk.FS.
-func (f *faultyFS) Append(name string) (disk.File, error) {
+func (f *faultyFS) Append(name string) (vfs.File, error) {
 	h, err := f.Memory.Append(name)
 	if b, _ := f.ReadFile(name); f.sizes[name] == nil {
 		f.sizes[name] = &fileSize{written: len(b)}
@@ -142,7 +142,7 @@ func (f *faultyFS) SyncDir() error {
 
 // file is one of them.
 type faultyFile struct {
-	disk.File
+	vfs.File
 	f    *faultyFS
 	name string
 }

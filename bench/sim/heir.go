@@ -4,8 +4,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/partner/takeover"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/replication/failover"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/replay"
 	"github.com/troupedb/troupe/shard/standby"
@@ -22,11 +22,11 @@ type promotion struct {
 	yield    func(struct{}) bool // waits; false: the process has ended
 	resume   func()              // nil: the process takes nothing over just now
 	stop     func()
-	deferred []*directory.Topology // that have come meanwhile
+	deferred []*topology.Topology // that have come meanwhile
 }
 
 // takeOverAll takes what a new directory hands to a process, takes over from the processes that it names, and then goes on with then.
-func (p *process) promoteAll(before, d *directory.Topology, then func()) {
+func (p *process) promoteAll(before, d *topology.Topology, then func()) {
 	h := &p.promotion
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
 		if h.yield = yield; p.w.o.RealCatalog {
@@ -71,7 +71,7 @@ func (p *process) stepDown() {
 func (p *process) freeReplicas() {
 	d := p.env.Topology.Load()
 	for of, was := range p.w.control.processes { // the order has no effect
-		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !takeover.Needed(d, of) && !takeover.HoldsOutcomes(d, of) {
+		if r := p.replicas[was]; r != nil && !r.ended && d.IncarnationEnded(of) && !failover.Needed(d, of) && !failover.HoldsOutcomes(d, of) {
 			r.end().Close()
 		}
 	}
@@ -79,8 +79,8 @@ func (p *process) freeReplicas() {
 
 // inherit ends the copy that an heir has of a process's log. The log ends there for good. It returns nil if there is no copy, as an
 // earlier process of the heir's node has taken it over.
-func (p *process) promoteFrom(of directory.IncarnationID) *replay.State {
-	w, links := p.w, takeover.Links{}
+func (p *process) promoteFrom(of topology.IncarnationID) *replay.State {
+	w, links := p.w, failover.Links{}
 	r := p.replicas[w.control.processes[of]]
 	if r == nil || !r.Freeze() {
 		return nil
@@ -89,7 +89,7 @@ func (p *process) promoteFrom(of directory.IncarnationID) *replay.State {
 		links[o.at.IncarnationID] = survivorLink{o.replicationLink}
 	}
 	var used []*replica
-	copies := func(of directory.IncarnationID) takeover.Replica {
+	copies := func(of topology.IncarnationID) failover.Replica {
 		c := p.replicas[w.control.processes[of]]
 		if c == nil || c == r || c.ended {
 			return nil
@@ -97,7 +97,7 @@ func (p *process) promoteFrom(of directory.IncarnationID) *replay.State {
 		used = append(used, c)
 		return awaitedReplica{c}
 	}
-	all, err := takeover.Promote(p.env.Topology.Load(), of, awaitedReplica{r}, copies, links)
+	all, err := failover.Promote(p.env.Topology.Load(), of, awaitedReplica{r}, copies, links)
 	if err != nil && !p.dead {
 		w.fail("node %d cannot take over from process %d: %v", p.number, of, err)
 	}
@@ -139,7 +139,7 @@ func (r *replica) finalizeLog() {
 
 // promiser returns the first process that has prepared a saga, and was taken over in a whole world; nil: there is none.
 func (w *World) firstPreparer(id changelog.Saga) *process {
-	for n := directory.IncarnationID(1); n <= w.control.topo.LastIncarnationID; n++ {
+	for n := topology.IncarnationID(1); n <= w.control.topo.LastIncarnationID; n++ {
 		if p := w.control.processes[n]; p != nil && p.logEnd != nil && p.preparedAt[id] != 0 {
 			return p
 		}
@@ -170,7 +170,7 @@ func (r *replica) Freeze() bool {
 }
 
 // With implements takeover.Copy.
-func (r *replica) WithLog(f func(takeover.Log)) {
+func (r *replica) WithLog(f func(failover.Log)) {
 	if r.drain(); !r.ended {
 		f(r)
 	}
@@ -205,7 +205,7 @@ func (r *replica) Append(records []byte) {
 type survivorLink struct{ l *replicationLink }
 
 // Ask implements takeover.Link.
-func (h survivorLink) Request(s *takeover.Message, inherits bool) (answer takeover.Message, ok bool) {
+func (h survivorLink) Request(s *failover.Message, inherits bool) (answer failover.Message, ok bool) {
 	p, w, request, waits := h.l.from, h.l.from.w, *s, true
 	if h.l.broken || p.dead {
 		return answer, false
@@ -225,12 +225,12 @@ func (h survivorLink) Request(s *takeover.Message, inherits bool) (answer takeov
 		return dead
 	}
 	h.l.query(needs, func(r *replica) func() {
-		a, agrees := takeover.Message{}, false
+		a, agrees := failover.Message{}, false
 		if late {
 			w.Stats.LateSurvivors++
 		}
 		if dead := needs(); dead != nil {
-			a, agrees = takeover.Respond(r.standby, dead, &request, inherits)
+			a, agrees = failover.Respond(r.standby, dead, &request, inherits)
 			if agrees && inherits {
 				w.trace("node %d holds process %d for node %d, up to %d", r.at.number, request.Of, p.number, dead.position)
 				r.parts = append(r.parts, dead)
@@ -249,7 +249,7 @@ func (h survivorLink) Request(s *takeover.Message, inherits bool) (answer takeov
 	})
 	w.onShareRequest(p)
 	if !p.promotion.yield(struct{}{}) {
-		return takeover.Message{}, false
+		return failover.Message{}, false
 	}
 	return answer, ok
 }
@@ -267,11 +267,11 @@ func (w *World) checkSurvivors() {
 			if at == nil || at.dead {
 				continue
 			}
-			in := func(of directory.IncarnationID) bool {
+			in := func(of topology.IncarnationID) bool {
 				r := at.replicas[w.control.processes[of]]
 				return r != nil && !r.ended && (r.busy() || a.Matches(r.standby.Retained(i)))
 			}
-			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations, func(f directory.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
+			if !in(d.Member(a.Primary).IncarnationID) && !slices.ContainsFunc(d.PreviousIncarnations, func(f topology.PreviousIncarnation) bool { return f.Member == a.Primary && in(f.IncarnationID) }) {
 				w.fail("node %d counts as a holder of shard %d, and does not have it", at.number, i)
 			}
 		}

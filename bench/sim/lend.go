@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -36,7 +36,7 @@ type switchoverState struct {
 // gift is an exchange of roles, at the process that gives.
 type switchover struct {
 	to             *replicaSender
-	shards         []directory.StoredShard
+	shards         []topology.StoredShard
 	temporary      bool
 	step           int
 	until          int64  // when the step is given up, or repeated
@@ -98,22 +98,22 @@ func (p *process) mayStop() bool {
 }
 
 // lentBy returns the shards that a member has lent to this node; 0: this node's own.
-func shardsHeldFor(d *directory.Topology, preferred directory.MemberNumber) (all []directory.StoredShard) {
+func shardsHeldFor(d *topology.Topology, preferred topology.MemberNumber) (all []topology.StoredShard) {
 	for i, a := range d.Assignments {
 		if a.Primary == d.Self && a.PreferredPrimary == preferred {
-			all = append(all, directory.StoredShard{Shard: i, Epoch: a.Epoch})
+			all = append(all, topology.StoredShard{Shard: i, Epoch: a.Epoch})
 		}
 	}
 	return all
 }
 
 // tendGuests gives the log to members that have lent shards to a process, and are back, unless they are its partners.
-func (p *process) updatePreferredPrimaries(wanted []directory.MemberNumber) {
+func (p *process) updatePreferredPrimaries(wanted []topology.MemberNumber) {
 	d := p.env.Topology.Load()
 	for _, m := range d.Members {
-		at, to := directory.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.connTo(m.Number)
+		at, to := topology.Replica{Member: m.Number, IncarnationID: m.IncarnationID}, p.connTo(m.Number)
 		i := slices.IndexFunc(p.senders, func(o *replicaSender) bool { return o.at == at })
-		switch switchBackOnly := m.State == directory.Up && len(shardsHeldFor(d, m.Number)) > 0 && !slices.Contains(wanted, m.Number); {
+		switch switchBackOnly := m.State == topology.Up && len(shardsHeldFor(d, m.Number)) > 0 && !slices.Contains(wanted, m.Number); {
 		case i >= 0 && p.senders[i].switchBackOnly && !switchBackOnly:
 			p.senders[i].close()
 		case i < 0 && switchBackOnly && to != nil && to.to.incarnation == m.Incarnation:
@@ -124,7 +124,7 @@ func (p *process) updatePreferredPrimaries(wanted []directory.MemberNumber) {
 }
 
 // gets tells whether a partner is to have a copy of a shard: of one that is lent and bare only the lender is, and a guest of no other.
-func (o *replicaSender) shouldReplicate(a *directory.Assignment) bool {
+func (o *replicaSender) shouldReplicate(a *topology.Assignment) bool {
 	return a.PreferredPrimary == o.at.Member || (a.PreferredPrimary == 0 || !a.UnderReplicated) && !o.switchBackOnly
 }
 
@@ -133,7 +133,7 @@ func (p *process) switchBack() {
 	d := p.env.Topology.Load()
 	for _, o := range p.senders {
 		held, m := shardsHeldFor(d, o.at.Member), d.Member(o.at.Member)
-		if len(held) > 0 && m.IncarnationID == o.at.IncarnationID && m.State == directory.Up && (o.inSync || o.switchBackOnly) && !o.removing && hasEpochs(o.epochs, held) {
+		if len(held) > 0 && m.IncarnationID == o.at.IncarnationID && m.State == topology.Up && (o.inSync || o.switchBackOnly) && !o.removing && hasEpochs(o.epochs, held) {
 			o.startSwitchover(held, false)
 			return
 		}
@@ -141,12 +141,12 @@ func (p *process) switchBack() {
 }
 
 // has tells whether these epochs are those of the shards.
-func hasEpochs(epochs map[int]uint64, shards []directory.StoredShard) bool {
-	return !slices.ContainsFunc(shards, func(k directory.StoredShard) bool { return epochs[k.Shard] != k.Epoch })
+func hasEpochs(epochs map[int]uint64, shards []topology.StoredShard) bool {
+	return !slices.ContainsFunc(shards, func(k topology.StoredShard) bool { return epochs[k.Shard] != k.Epoch })
 }
 
 // give begins an exchange of roles.
-func (o *replicaSender) startSwitchover(shards []directory.StoredShard, temporary bool) {
+func (o *replicaSender) startSwitchover(shards []topology.StoredShard, temporary bool) {
 	p, w := o.p, o.p.w
 	w.trace("node %d is to give %v to node %d", p.number, shards, o.at.Member)
 	p.switchover = &switchover{to: o, shards: shards, temporary: temporary, until: w.now + switchoverTimeout}
@@ -179,8 +179,8 @@ func (g *switchover) each(p *process, f func(*engine.Engine)) {
 // tick does the next step of the exchange.
 func (g *switchover) tick(p *process) {
 	w, c, d := p.w, p.w.control.catalog, p.env.Topology.Load()
-	moved := func(k directory.StoredShard) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
-	unsealed := func(k directory.StoredShard) bool {
+	moved := func(k topology.StoredShard) bool { return d.Assignments[k.Shard].Epoch != k.Epoch }
+	unsealed := func(k topology.StoredShard) bool {
 		return !p.shard(k.Shard).idle() || !p.shard(k.Shard).engine.Sealed()
 	}
 	switch {
@@ -225,7 +225,7 @@ func (g *switchover) tick(p *process) {
 }
 
 // exchanged closes the shards that a process has handed over by a new directory, and keeps their data. It takes those that it was handed out of its copies.
-func (p *process) applySwitchovers(before, d *directory.Topology) {
+func (p *process) applySwitchovers(before, d *topology.Topology) {
 	for i, a := range d.Assignments {
 		switch {
 		case !a.FromSwitchover() || before.Assignments[i].Epoch == a.Epoch:
@@ -300,7 +300,7 @@ func switchoverPending(p, from *process) bool {
 }
 
 // takeGift opens a shard with what was taken out of the copy of the process that has handed it over.
-func (s *shardNode) openAfterSwitchover(assigned *directory.Assignment) bool {
+func (s *shardNode) openAfterSwitchover(assigned *topology.Assignment) bool {
 	p := s.p
 	got := p.received[s.index]
 	if got.KS == nil || got.Epoch != assigned.Epoch-1 {

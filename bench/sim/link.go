@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/replay"
@@ -205,7 +205,7 @@ func (r *replica) end() *replay.State {
 
 // promoted checks a takeover that the catalog has just carried out: only a copy that was in sync takes over, and only from a process
 // that cannot serve.
-func (w *World) checkFailover(before *directory.Topology, e *catalog.Entry) {
+func (w *World) checkFailover(before *topology.Topology, e *catalog.Entry) {
 	s := w.control.catalog.state
 	dead, successor := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
 	was := w.control.processes[dead.IncarnationID]
@@ -251,7 +251,7 @@ func (w *World) fullyReplicated() bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool {
+	return !slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool {
 		return a.UnderReplicated && a.PromotedFrom != 0 || a.PreferredPrimary != 0
 	})
 }

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 )
 
@@ -10,7 +10,7 @@ import (
 type move struct {
 	id             uint64
 	shard          int
-	to             directory.MemberNumber
+	to             topology.MemberNumber
 	since          int64
 	sent           bool // the data is at the target
 	commitProposed bool // the catalog was asked to commit: only it knows how the move ends
@@ -33,7 +33,7 @@ func (p *process) moving() bool {
 }
 
 // followMove begins or ends the move of a shard as the directory says.
-func (p *process) updateMove(i int, assigned *directory.Assignment) {
+func (p *process) updateMove(i int, assigned *topology.Assignment) {
 	if m := p.moves[i]; m != nil && (assigned.MoveTarget == 0 || assigned.MoveID != m.id || assigned.Primary != p.number) {
 		p.moves[i] = nil
 		if s := p.shards[i]; assigned.Primary == p.number && !s.engine.Closed() {

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -14,19 +14,19 @@ type network struct {
 	cuts [][]int // by sender and receiver: how many cuts are in the way
 }
 
-func (n *network) isCut(from, to directory.MemberNumber) bool {
+func (n *network) isCut(from, to topology.MemberNumber) bool {
 	return n.cuts != nil && n.cuts[from][to] > 0
 }
 
 // send brings a message to a process, perhaps. What is under way when a link is cut
 // is lost, or comes late, as TCP would have it.
-func (n *network) send(from, to directory.MemberNumber, deliver func()) {
+func (n *network) send(from, to topology.MemberNumber, deliver func()) {
 	w := n.w
 	w.Stats.Messages++
 	if from != 0 && to != 0 && from != to {
 		if w.peerMessages++; w.peerMessages == w.o.CutAt {
 			w.Stats.Cuts++
-			n.sever([][2]directory.MemberNumber{{from, to}, {to, from}}, w.cutDuration())
+			n.sever([][2]topology.MemberNumber{{from, to}, {to, from}}, w.cutDuration())
 		}
 	}
 	copies := 1
@@ -49,7 +49,7 @@ func (n *network) send(from, to directory.MemberNumber, deliver func()) {
 	}
 }
 
-func (n *network) arrive(from, to directory.MemberNumber, deliver func()) {
+func (n *network) arrive(from, to topology.MemberNumber, deliver func()) {
 	switch {
 	case !n.isCut(from, to):
 		deliver()
@@ -59,7 +59,7 @@ func (n *network) arrive(from, to directory.MemberNumber, deliver func()) {
 }
 
 // sever cuts directed links for a while.
-func (n *network) sever(links [][2]directory.MemberNumber, ms int64) {
+func (n *network) sever(links [][2]topology.MemberNumber, ms int64) {
 	if n.cuts == nil {
 		n.cuts = make([][]int, len(n.w.nodes))
 		for i := range n.cuts {
@@ -82,7 +82,7 @@ func (n *network) sever(links [][2]directory.MemberNumber, ms int64) {
 }
 
 // notice has a node find out that its stream to another is broken, if it still is.
-func (n *network) detectBreak(at, about directory.MemberNumber) {
+func (n *network) detectBreak(at, about topology.MemberNumber) {
 	if at == 0 || about == 0 {
 		return
 	}
@@ -175,7 +175,7 @@ func (n *network) anyCut() bool {
 }
 
 // oneWay tells that links are cut in one direction only.
-func (n *network) oneWay(links [][2]directory.MemberNumber) bool {
+func (n *network) oneWay(links [][2]topology.MemberNumber) bool {
 	for _, l := range links {
 		for _, o := range links {
 			if l[0] == o[1] && l[1] == o[0] {
@@ -191,7 +191,7 @@ func (n *network) oneWay(links [][2]directory.MemberNumber) bool {
 func (n *node) updateHealth() {
 	w := n.w
 	if n.p == nil || !n.p.serving() || w.net.isCut(n.number, 0) || w.net.isCut(0, n.number) ||
-		w.control.topo.Member(n.number).State != directory.Up {
+		w.control.topo.Member(n.number).State != topology.Up {
 		n.unhealthyUntil = w.now + recoveryTime
 	}
 }
@@ -218,26 +218,26 @@ func (n *node) mayFail() bool {
 
 // someLinks returns links to cut: one direction of one, all of a node in one
 // direction or in both, and perhaps its way to the arbiter too.
-func (w *World) randomLinks() (links [][2]directory.MemberNumber) {
+func (w *World) randomLinks() (links [][2]topology.MemberNumber) {
 	a := w.randomNode().number
 	if w.rng.IntN(3) == 0 {
-		b := directory.MemberNumber(w.rng.IntN(w.o.Nodes + 1))
-		return [][2]directory.MemberNumber{{a, b}}
+		b := topology.MemberNumber(w.rng.IntN(w.o.Nodes + 1))
+		return [][2]topology.MemberNumber{{a, b}}
 	}
-	how, last := w.rng.IntN(3), directory.MemberNumber(w.o.Nodes)
-	for b := directory.MemberNumber(w.rng.IntN(2)); b <= last; b++ {
+	how, last := w.rng.IntN(3), topology.MemberNumber(w.o.Nodes)
+	for b := topology.MemberNumber(w.rng.IntN(2)); b <= last; b++ {
 		if b != a && how != 1 {
-			links = append(links, [2]directory.MemberNumber{a, b})
+			links = append(links, [2]topology.MemberNumber{a, b})
 		}
 		if b != a && how != 0 {
-			links = append(links, [2]directory.MemberNumber{b, a})
+			links = append(links, [2]topology.MemberNumber{b, a})
 		}
 	}
 	return links
 }
 
 // once brings a message that has no answer and must not come twice.
-func (n *network) sendOnce(from, to directory.MemberNumber, deliver func()) {
+func (n *network) sendOnce(from, to topology.MemberNumber, deliver func()) {
 	if n.w.chance(n.w.o.Faults.Drop) {
 		return
 	}

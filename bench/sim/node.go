@@ -1,17 +1,17 @@
 package sim
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // node is a machine: it outlives its processes, one after the other.
 type node struct {
 	w              *World
-	number         directory.MemberNumber
+	number         topology.MemberNumber
 	started        int64 // its last process
 	incarnations   uint64
 	pausedUntil    int64
@@ -20,7 +20,7 @@ type node struct {
 	truncatedAt    uint64                      // where it has cut off its log since then, 0: nowhere
 	sagas          []*coordinator.Coordinators // of all its processes
 	p              *process                    // nil while none runs
-	disk           *disk.Memory                // what its processes have written, nil: it has none
+	disk           *vfs.Memory                 // what its processes have written, nil: it has none
 	digests        digestHistory               // what that must have
 	replicaFaults
 	clocks
@@ -32,7 +32,7 @@ type node struct {
 type process struct {
 	w           *World
 	node        *node
-	number      directory.MemberNumber
+	number      topology.MemberNumber
 	incarnation uint64
 	dead        bool
 
@@ -68,7 +68,7 @@ func (n *node) start() {
 		}
 	}
 	if w.o.Replicated {
-		n.disk = disk.NewMemory()
+		n.disk = vfs.NewMemory()
 	}
 	n.started = w.now
 	p := &process{
@@ -239,9 +239,9 @@ func (p *process) renew(change func(*catalog.Lease)) {
 }
 
 // down tells whether a node is known not to answer.
-func (p *process) down(n directory.MemberNumber) bool {
+func (p *process) down(n topology.MemberNumber) bool {
 	m := p.env.Topology.Load().Member(n)
-	return m == nil || m.State == directory.Down || p.suspected[n]
+	return m == nil || m.State == topology.Down || p.suspected[n]
 }
 
 // joined tells whether the cluster knows this process.
@@ -265,7 +265,7 @@ func (p *process) nextHeartbeat() uint64 {
 }
 
 // follow takes a newer directory, as coordinator.Node does.
-func (p *process) applyTopology(d *directory.Topology) {
+func (p *process) applyTopology(d *topology.Topology) {
 	if p.promotion.resume != nil {
 		p.promotion.deferred = append(p.promotion.deferred, d)
 		return
@@ -289,7 +289,7 @@ func (p *process) applyTopology(d *directory.Topology) {
 }
 
 // arrange opens and closes shards and streams as a new directory says.
-func (p *process) applyAssignments(before, d *directory.Topology) {
+func (p *process) applyAssignments(before, d *topology.Topology) {
 	for i := range d.Assignments {
 		switch assigned := d.Assignments[i]; {
 		case assigned.Primary != p.number:
@@ -328,7 +328,7 @@ type peerConn struct {
 }
 
 // stream returns what leads to a node just now, nil if there is nothing.
-func (p *process) connTo(to directory.MemberNumber) *peerConn {
+func (p *process) connTo(to topology.MemberNumber) *peerConn {
 	if s := p.peers[to]; s != nil && !s.to.dead {
 		return s
 	}
@@ -336,7 +336,7 @@ func (p *process) connTo(to directory.MemberNumber) *peerConn {
 }
 
 // broken ends the stream to a node. What was asked of it has an unknown outcome.
-func (p *process) dropStream(to directory.MemberNumber, suspect bool) {
+func (p *process) dropStream(to topology.MemberNumber, suspect bool) {
 	s := p.peers[to]
 	if p.dead {
 		return
@@ -357,16 +357,16 @@ func (p *process) dropStream(to directory.MemberNumber, suspect bool) {
 
 // updateStreams drops the streams to nodes that are down or have another process,
 // and dials the others.
-func (p *process) updatePeers(d *directory.Topology) {
+func (p *process) updatePeers(d *topology.Topology) {
 	for i := range d.Members {
 		m := &d.Members[i]
 		if m.Number == p.number {
 			continue
 		}
-		if s := p.peers[m.Number]; s != nil && (m.State == directory.Down || s.to.incarnation != m.Incarnation) {
+		if s := p.peers[m.Number]; s != nil && (m.State == topology.Down || s.to.incarnation != m.Incarnation) {
 			p.dropStream(m.Number, false)
 		}
-		if m.State == directory.Down {
+		if m.State == topology.Down {
 			p.lostSince[m.Number] = 0
 		} else if p.lostSince[m.Number] == 0 {
 			p.lostSince[m.Number] = p.w.now
@@ -383,10 +383,10 @@ func (p *process) connect(to *process) {
 
 // dial tries to open a stream, again and again while the directory says that the node
 // is there.
-func (p *process) dial(to directory.MemberNumber) {
+func (p *process) dial(to topology.MemberNumber) {
 	p.after(p.w.between(5, 300), func() {
 		m, other := p.env.Topology.Load().Member(to), p.w.nodes[to].p
-		if p.peers[to] != nil || m == nil || m.State == directory.Down {
+		if p.peers[to] != nil || m == nil || m.State == topology.Down {
 			return
 		}
 		if other == nil || other.incarnation != m.Incarnation || p.w.now < other.node.pausedUntil ||

@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/troupedb/troupe/actors/directory"
+import "github.com/troupedb/troupe/actors/topology"
 
 // reach is what a process knows of the ways to other nodes, by their numbers.
 type reachability struct {
@@ -9,7 +9,7 @@ type reachability struct {
 }
 
 // Unreached implements coordinator.Peers.
-func (l peerLinks) UnreachableMillis(to directory.MemberNumber) int64 {
+func (l peerLinks) UnreachableMillis(to topology.MemberNumber) int64 {
 	if l.p.peers[to] != nil || l.p.lostSince[to] == 0 {
 		return 0
 	}

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
 	"github.com/troupedb/troupe/shard/changelog"
@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/standby"
 )
 
-// In whole worlds with copies a process gives its log to partners, by the rules of gateway/partner: it fills one while it serves,
+// In whole worlds with copies a process gives its log to partners, by the rules of coordinator/replication: it fills one while it serves,
 // waits for it from before the catalog hears of it until the catalog has dropped it, and drops one that is silent. A link that
 // breaks does not go on: the partner is filled anew.
 
@@ -32,7 +32,7 @@ const (
 // partner is another process that is to have a copy of this one's shards.
 type replicaSender struct {
 	p  *process
-	at directory.Replica
+	at topology.Replica
 	*replicationLink
 	log *changelog.Reader
 
@@ -60,9 +60,9 @@ func (p *process) tickReplication() {
 	wanted, ready := placement.Replicas(d.Members, p.number, d.ReplicationFactor-1), true
 	p.updatePreferredPrimaries(wanted)
 	for _, n := range wanted {
-		at, to := directory.Replica{Member: n, IncarnationID: d.Member(n).IncarnationID}, p.connTo(n)
+		at, to := topology.Replica{Member: n, IncarnationID: d.Member(n).IncarnationID}, p.connTo(n)
 		i := slices.IndexFunc(p.senders, func(o *replicaSender) bool { return o.at == at })
-		if i < 0 && to != nil && to.to.incarnation == d.Member(n).Incarnation && d.Member(n).State != directory.Down {
+		if i < 0 && to != nil && to.to.incarnation == d.Member(n).Incarnation && d.Member(n).State != topology.Down {
 			p.senders = append(p.senders, newReplicaSender(p, at, to.to))
 		}
 		ready = ready && i >= 0 && p.senders[i].inSync
@@ -73,7 +73,7 @@ func (p *process) tickReplication() {
 		case m.IncarnationID != o.at.IncarnationID: // the catalog has dropped it with its process
 			o.close()
 		case p.switchover != nil && p.switchover.to == o && p.switchover.step >= proposing: // one entry about it at a time
-		case o.removing || o.unresponsive() || m.State == directory.Down || unwanted:
+		case o.removing || o.unresponsive() || m.State == topology.Down || unwanted:
 			o.remove()
 		default:
 			o.tick()
@@ -82,7 +82,7 @@ func (p *process) tickReplication() {
 	p.tickGracefulRestart()
 }
 
-func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSender {
+func newReplicaSender(p *process, at topology.Replica, to *process) *replicaSender {
 	o := &replicaSender{p: p, at: at, replicationLink: newReplicationLink(p, to)}
 	o.log = p.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 		if !o.gatesOutput {
@@ -106,7 +106,7 @@ func newReplicaSender(p *process, at directory.Replica, to *process) *replicaSen
 // tick does the next thing that the partner needs.
 func (o *replicaSender) tick() {
 	p, d := o.p, o.p.env.Topology.Load()
-	underReplicated := slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == p.number && a.UnderReplicated })
+	underReplicated := slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == p.number && a.UnderReplicated })
 	switch {
 	case o.full() && p.w.chance(outOfMemoryRate):
 		p.w.Stats.ReplicasEvicted++
@@ -130,7 +130,7 @@ func (o *replicaSender) tick() {
 // heard takes the partner's word of what it has. It begins to copy a shard that is missing, or tells the catalog that none is.
 func (o *replicaSender) onShardList(has map[int]uint64, arriving []int) {
 	p, d := o.p, o.p.env.Topology.Load()
-	var all []directory.StoredShard
+	var all []topology.StoredShard
 	for i := range d.Assignments {
 		switch s := p.shard(i); {
 		case d.IsLocal(i) && !o.shouldReplicate(&d.Assignments[i]), o.switchBackOnly && !d.IsLocal(i):
@@ -138,7 +138,7 @@ func (o *replicaSender) onShardList(has map[int]uint64, arriving []int) {
 			return // it is about to come, and not wholly by the log
 		case s.engine.Closed():
 		case has[i] == s.engine.Epoch():
-			all = append(all, directory.StoredShard{Shard: i, Epoch: has[i]})
+			all = append(all, topology.StoredShard{Shard: i, Epoch: has[i]})
 		case o.full():
 			p.w.Stats.SyncsRefused++
 			return
@@ -187,7 +187,7 @@ func (o *replicaSender) syncNextChunk() {
 }
 
 // tell tells the catalog that the partner has these shards, which are all.
-func (o *replicaSender) reportInSync(all []directory.StoredShard) {
+func (o *replicaSender) reportInSync(all []topology.StoredShard) {
 	p, c := o.p, o.p.w.control.catalog
 	me := c.memberSeenBy(p, p.number)
 	if o.until = p.w.now + reproposeAfter; !o.inSync {
@@ -199,7 +199,7 @@ func (o *replicaSender) reportInSync(all []directory.StoredShard) {
 	if d := p.env.Topology.Load(); d.ReplicationFactor > 2 && lacksPromotedShard(d, o.at) { // it is a holder until the others have them too
 		c.propose(p, catalog.NewReplicaAdd(me, o.incarnation(), all), nil)
 	}
-	all = slices.DeleteFunc(all, func(k directory.StoredShard) bool {
+	all = slices.DeleteFunc(all, func(k topology.StoredShard) bool {
 		return slices.ContainsFunc(p.senders, func(o *replicaSender) bool { return o.gatesOutput && o.epochs[k.Shard] != k.Epoch })
 	})
 	c.propose(p, catalog.NewMarkReplicated(me, all), nil)

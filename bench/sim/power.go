@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/marks"
+	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/shard/persist"
 )
 
@@ -23,8 +23,8 @@ const (
 // marked is a process as its marks.Node knows it.
 type recoveryDisk struct{ p *process }
 
-func (p *process) newRecoveryNode() *marks.Node {
-	return &marks.Node{Log: p.log, Disk: recoveryDisk{p}, Boot: p.node.boot, After: func(d time.Duration, f func()) {
+func (p *process) newRecoveryNode() *recovery.Node {
+	return &recovery.Node{Log: p.log, Disk: recoveryDisk{p}, Boot: p.node.boot, After: func(d time.Duration, f func()) {
 		p.after(d.Milliseconds(), func() {
 			f()
 			p.release()
@@ -36,7 +36,7 @@ func (p *process) newRecoveryNode() *marks.Node {
 func (recoveryDisk) RecoveryPointsEnabled() bool { return true }
 
 // Ready implements marks.Disk.
-func (m recoveryDisk) Ready(process directory.IncarnationID, layout uint64) bool {
+func (m recoveryDisk) Ready(process topology.IncarnationID, layout uint64) bool {
 	d := m.p.env.Topology.Load()
 	return m.p.joined() && d.LocalMember().IncarnationID == process && d.LayoutVersion() == layout
 }
@@ -51,19 +51,19 @@ func (m recoveryDisk) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, err
 type recoveryRound struct {
 	c       *realCatalog
 	by      *process
-	nodes   []directory.Member
-	request marks.Request
+	nodes   []topology.Member
+	request recovery.Request
 	began   int64
 }
 
 // mark begins an attempt, if there is a leader.
 func (c *realCatalog) startRecoveryPoint() {
 	w, d := c.w, &c.w.control.topo
-	m := &recoveryRound{c: c, by: c.leader.p, began: w.now, request: marks.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
-	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m directory.Member) bool { return m.State == directory.Down })
+	m := &recoveryRound{c: c, by: c.leader.p, began: w.now, request: recovery.Request{Round: w.rng.Uint64(), Hold: recoveryPointHold}}
+	m.nodes = slices.DeleteFunc(slices.Clone(d.Members), func(m topology.Member) bool { return m.State == topology.Down })
 	m.request.Mark = catalog.RecoveryPoint{Number: c.state.LastRecoveryPoint().Number, LayoutVersion: d.LayoutVersion()}
 	if m.by.reachesQuorum() && len(m.nodes) > 1 {
-		m.broadcast(marks.StepProbe)
+		m.broadcast(recovery.StepProbe)
 	}
 }
 
@@ -102,11 +102,11 @@ func runRemotely(from, to *process, f func()) {
 
 func (m *recoveryRound) onResponses(step int, positions []catalog.LogPosition) {
 	switch step {
-	case marks.StepProbe:
-		m.broadcast(marks.StepHold)
-	case marks.StepHold:
+	case recovery.StepProbe:
+		m.broadcast(recovery.StepHold)
+	case recovery.StepHold:
 		m.request.Mark.Positions = positions
-		m.broadcast(marks.StepSync)
+		m.broadcast(recovery.StepSync)
 	default:
 		m.c.w.ledger.recoveryPoints[m.request.Round] = recoveryPointRecord{positions: m.request.Mark.Positions, began: m.began}
 		m.c.propose(m.by, catalog.NewRecoveryPoint(m.request.Mark), nil)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
@@ -79,7 +79,7 @@ func newReference(w *World) (*reference, func()) {
 	for !h.Mailbox.TryLock() { // the actor's own first message
 	}
 	h.Mailbox.Unlock()
-	env := saga.NewEnv(s.table, directory.EvenSlots(1), []*shard.Handle{h}, programs.Commands())
+	env := saga.NewEnv(s.table, topology.EvenSlots(1), []*shard.Handle{h}, programs.Commands())
 	env.Scripts = s.scripts
 	r := &reference{w: w, runner: env.NewRunner(), handle: h, watches: map[*op][]saga.Watch{}, expiredBy: map[string]*process{}, moved: map[int]bool{}}
 	r.lost = map[*historyEntry][]savedKey{}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // A planned stop follows gateway/rest.go and partner/give.go. A node seals its shards, lends them to its partner by one entry of the
@@ -39,7 +39,7 @@ func (w *World) gracefulRestart() {
 	d := &w.control.topo
 	x := &simpleSwitchover{from: w.randomNode().p, temporary: true, since: w.now}
 	to := d.Member(x.from.number).InSync[0].Member
-	if i := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.PreferredPrimary != 0 && a.PreferredPrimary != a.Primary }); i >= 0 {
+	if i := slices.IndexFunc(d.Assignments, func(a topology.Assignment) bool { return a.PreferredPrimary != 0 && a.PreferredPrimary != a.Primary }); i >= 0 {
 		x.from, to, x.temporary = w.nodes[d.Assignments[i].Primary].p, d.Assignments[i].PreferredPrimary, false
 	}
 	if to == 0 || !x.from.node.mayFail() {
@@ -91,20 +91,20 @@ func (x *simpleSwitchover) tick() {
 func (x *simpleSwitchover) commit() {
 	p, w := x.from, x.from.w
 	m := w.control.topo.Member(p.number)
-	if x.decided || m.Incarnation != p.incarnation || m.State == directory.Down {
+	if x.decided || m.Incarnation != p.incarnation || m.State == topology.Down {
 		return
 	}
 	x.decided, w.control.switchover = true, nil
 	p.node.unhealthyUntil = max(p.node.unhealthyUntil, w.now+recoveryTime)
 	image := cmp.Or(p.image, p.node.disk).AfterProcessExit()
 	if x.to.switchoverImages == nil {
-		x.to.switchoverImages = map[int]*disk.Memory{}
+		x.to.switchoverImages = map[int]*vfs.Memory{}
 	}
 	for i, epoch := range x.epochs {
 		if epoch == 0 {
 			continue
 		}
-		a := directory.Assignment{Primary: x.to.number, Epoch: epoch + 1, SinceEpoch: epoch + 1, PromotedFrom: m.IncarnationID}
+		a := topology.Assignment{Primary: x.to.number, Epoch: epoch + 1, SinceEpoch: epoch + 1, PromotedFrom: m.IncarnationID}
 		if x.temporary {
 			a.PreferredPrimary = p.number
 			w.Stats.SwitchedOver++
@@ -133,7 +133,7 @@ func (x *simpleSwitchover) end() {
 }
 
 // takeHanded opens a shard with what the log of the process that has handed it over had at that moment.
-func (s *shardNode) openFromImage(assigned *directory.Assignment) bool {
+func (s *shardNode) openFromImage(assigned *topology.Assignment) bool {
 	p := s.p
 	found := p.readLog(p.switchoverImages[s.index])
 	defer found.Close()

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
@@ -123,16 +123,16 @@ func (o *Options) replicationFactor() int {
 
 // inRing tells whether a member has its copies. Three of them must be where placement wants them, and nowhere else. Until all members have that again
 // after a failure, an heir may have no holder: see ARCHITECTURE.md.
-func hasPlacedReplicas(d *directory.Topology, m *directory.Member) bool {
+func hasPlacedReplicas(d *topology.Topology, m *topology.Member) bool {
 	if d.ReplicationFactor < 3 {
 		return m.InSync[0].Member != 0
 	}
 	wanted := placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1)
 	return m.InSync[d.ReplicationFactor-1].Member == 0 && len(wanted) == d.ReplicationFactor-1 &&
-		!slices.ContainsFunc(wanted, func(n directory.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) })
+		!slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !m.HasInSyncReplica(d.Member(n)) })
 }
 
 // lacking tells whether a partner is not known to have a shard that its owner has taken over.
-func lacksPromotedShard(d *directory.Topology, at directory.Replica) bool {
-	return slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self && !a.ReplicatedOn(at.IncarnationID) })
+func lacksPromotedShard(d *topology.Topology, at topology.Replica) bool {
+	return slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == d.Self && !a.ReplicatedOn(at.IncarnationID) })
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/programs"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
@@ -25,7 +25,7 @@ type Setup struct {
 	table    *command.Table
 	handlers []engine.Handler
 	config   *engine.Config
-	slots    *directory.Slots
+	slots    *topology.Slots
 	programs []saga.Command
 	scripts  *script.Engine
 }
@@ -39,20 +39,20 @@ func NewSetup(shards int) (*Setup, error) {
 	}
 	return &Setup{
 		shards: shards, table: table, handlers: engine.Handlers(table, engines), config: engine.DefaultConfig(),
-		slots: directory.EvenSlots(shards), programs: spanning, scripts: script.New(script.Options{}),
+		slots: topology.EvenSlots(shards), programs: spanning, scripts: script.New(script.Options{}),
 	}, nil
 }
 
 // newEnv returns the env of a new process, which knows no directory yet.
-func (s *Setup) newEnv(number directory.MemberNumber) *saga.Env {
+func (s *Setup) newEnv(number topology.MemberNumber) *saga.Env {
 	env := saga.NewEnv(s.table, s.slots, nil, s.programs)
 	env.Scripts = s.scripts
 	env.Config.Store(s.config)
 	env.NewWorkspace = func() *engine.Engine {
 		return engine.New(engine.Options{Slots: slot.Count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}})
 	}
-	env.Topology = directory.NewStore(&directory.Topology{
-		Slots: s.slots, Self: number, Assignments: make([]directory.Assignment, s.shards),
+	env.Topology = topology.NewStore(&topology.Topology{
+		Slots: s.slots, Self: number, Assignments: make([]topology.Assignment, s.shards),
 	})
 	return env
 }
@@ -111,7 +111,7 @@ const shardSeed = 1
 
 // engine returns a shard that is elsewhere.
 func (s *Setup) engine(i int, changes *changelog.Shard) *engine.Engine {
-	first, count := directory.SlotRange(i, s.shards)
+	first, count := topology.SlotRange(i, s.shards)
 	return engine.New(engine.Options{
 		FirstSlot: first, Slots: count, Seed: shardSeed, Handlers: s.handlers, Effects: noopEffects{}, Config: s.config,
 		Recorder: shadow.New(shard.Makers(), func(how string) { panic(how) }), Changes: changes, Closed: true,

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -27,7 +27,7 @@ func newShardNode(p *process, i int) *shardNode {
 }
 
 // enter opens a shard that this node has from now on.
-func (s *shardNode) open(assigned *directory.Assignment) {
+func (s *shardNode) open(assigned *topology.Assignment) {
 	e, w := s.engine, s.p.w
 	if !e.Closed() && e.Epoch() == assigned.Epoch {
 		return

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -84,7 +84,7 @@ func (p *process) lastEnded() uint64 {
 }
 
 // succeeded checks a join that the catalog has just carried out: the member's process before it, if that lives, has no lease.
-func (w *World) checkSuccession(before *directory.Topology, n directory.MemberNumber) {
+func (w *World) checkSuccession(before *topology.Topology, n topology.MemberNumber) {
 	last := before.Member(n)
 	was := w.control.processes[last.IncarnationID]
 	if was == nil || was.dead || last.IncarnationID == w.control.topo.Member(n).IncarnationID {

@@ -6,9 +6,9 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Faults are how often things go wrong.
@@ -246,12 +246,12 @@ func NewWorld(o Options) *World {
 		w.ledger = newLedger(w)
 	}
 	for i := 1; i <= o.Nodes; i++ {
-		w.nodes[i] = &node{w: w, number: directory.MemberNumber(i), clocks: clocks{skew: w.skew()}, boot: 1}
+		w.nodes[i] = &node{w: w, number: topology.MemberNumber(i), clocks: clocks{skew: w.skew()}, boot: 1}
 		if o.RealCatalog && o.Faults.Skew > 0 {
 			w.nodes[i].drift = w.between(-maxDrift, maxDrift)
 		}
 		if o.Disks || o.Replicated {
-			w.nodes[i].disk = disk.NewMemory()
+			w.nodes[i].disk = vfs.NewMemory()
 		}
 		w.nodes[i].start()
 	}

@@ -4,13 +4,13 @@ import (
 	"errors"
 
 	"github.com/spf13/pflag"
-	"github.com/troupedb/troupe/gateway"
-	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/config"
 )
 
 // settingFlag is a flag that gives the setting of its name its first value.
 type settingFlag struct {
-	cfg  *gateway.Config
+	cfg  *server.Config
 	name string
 }
 
@@ -18,7 +18,7 @@ func (s settingFlag) String() string { return s.cfg.Settings[s.name] }
 func (settingFlag) Type() string     { return "string" }
 
 func (s settingFlag) Set(text string) error {
-	if why := settings.Validate(s.name, text); why != "" {
+	if why := config.Validate(s.name, text); why != "" {
 		return errors.New(why)
 	}
 	if s.cfg.Settings == nil {
@@ -29,7 +29,7 @@ func (s settingFlag) Set(text string) error {
 }
 
 // addSettings adds flags for settings under a heading. pairs are of name and help.
-func addSettings(f *pflag.FlagSet, cfg *gateway.Config, heading string, pairs ...string) {
+func addSettings(f *pflag.FlagSet, cfg *server.Config, heading string, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		f.Var(settingFlag{cfg, pairs[i]}, pairs[i], pairs[i+1])
 		setSection(f, heading, pairs[i])
@@ -40,7 +40,7 @@ func addSettings(f *pflag.FlagSet, cfg *gateway.Config, heading string, pairs ..
 const noEnvAnnotation = "no-variable"
 
 // addUserFlags adds the flags that say who may do what.
-func addUserFlags(f *pflag.FlagSet, cfg *gateway.Config) {
+func addUserFlags(f *pflag.FlagSet, cfg *server.Config) {
 	f.StringVar(&cfg.Users.File, "aclfile", "", "`file` with users, for ACL LOAD and ACL SAVE too\n"+
 		"a node that joins others who have users obeys theirs")
 	f.StringArrayVar(&cfg.Users.Lines, "user", nil, "a user's name and `rules`, in place of --aclfile\n"+

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -189,7 +189,7 @@ func printCertInstructions(w io.Writer, out string, hosts, clients []string, fir
 	}
 	for _, name := range clients {
 		fmt.Fprintf(w, "Clients connect with the files in %s:\n", in(name))
-		target := suggest.Target{Host: node, Port: gateway.DefaultConfig().Port, TLS: true, Files: filesIn(filepath.Join(out, name))}
+		target := suggest.Target{Host: node, Port: server.DefaultConfig().Port, TLS: true, Files: filesIn(filepath.Join(out, name))}
 		show("%s", target.RedisCLI())
 		show("%s", withProgramName(target.Troupe("cluster status")))
 	}

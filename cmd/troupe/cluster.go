@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
@@ -154,14 +154,14 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 	result := "It had no keys."
 	if n != nil && n.StoredAt != 0 && n.Shards > 0 {
 		result = fmt.Sprintf("Node %s takes its %s over, from the copy on its disk.", nameOf(st, n.StoredAt), plural(n.Shards, "shard"))
-	} else if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.StaleAt != 0 {
+	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.StaleAt != 0 {
 		warning := "Node %s is down, and only a stale replica on %s is left. If it is forgotten, its latest writes are lost for good."
 		if err := confirmer.confirm(c, fmt.Sprintf(warning, nodeName(n), nameOf(st, n.StaleAt))); err != nil {
 			return err
 		}
 		args = append(args, "YES")
 		result = fmt.Sprintf("Node %s takes its %s over, from its stale replica.", nameOf(st, n.StaleAt), plural(n.Shards, "shard"))
-	} else if n != nil && n.State == directory.Down.String() && n.Shards > 0 && n.Keys != 0 {
+	} else if n != nil && n.State == topology.Down.String() && n.Shards > 0 && n.Keys != 0 {
 		warning := "Node %s is down with %s and %s that only it had.\nIf it is forgotten they are lost for good, even if it comes back."
 		if n.OnDisk {
 			warning = "Node %s is down with %s and %s that are on its disk only: start it again, and they are there.\n" +

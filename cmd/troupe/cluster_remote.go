@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
-	"github.com/troupedb/troupe/gateway/wire"
 )
 
 // Waits for a node: to take a connection, and to answer, for which it may have to
@@ -33,7 +33,7 @@ type nodeClient struct {
 	user, pass string
 	socket     string
 	tls        clientTLS
-	conn       *wire.Conn
+	conn       *client.Conn
 }
 
 // addFlags adds the flags that say where the node is, and how to log in.
@@ -99,7 +99,7 @@ func (r *nodeClient) connect() error {
 	if err != nil {
 		return err
 	}
-	r.conn = wire.NewConn(c)
+	r.conn = client.NewConn(c)
 	switch {
 	case r.user != "":
 		_, err = r.do("AUTH", r.user, r.pass)
@@ -125,7 +125,7 @@ func (r *nodeClient) do(args ...string) (string, error) {
 	case err != nil:
 		r.close()
 		return "", fmt.Errorf("the node at %s has ended the connection (%w): ask another with --host and --port", r.addr(), err)
-	case v.Kind == wire.Error:
+	case v.Kind == client.Error:
 		return "", r.explainError(suggest.Strip(string(v.Text)))
 	}
 	return string(v.Text), nil

@@ -11,10 +11,10 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -29,7 +29,7 @@ type statusView struct {
 
 // show writes a status: first what it comes to, then the nodes and what moves.
 func (p *statusView) show(w io.Writer, st *session.ClusterStatus, now time.Time) error {
-	var nodes []figures.Node
+	var nodes []stats.Node
 	var err error
 	if p.node != nil {
 		nodes, err = fetchStats(p.node, now)
@@ -83,7 +83,7 @@ func (p *statusView) printNodes(w io.Writer, st *session.ClusterStatus, now time
 	fmt.Fprintf(w, "\nNODE\tADDRESS%s\tSHARDS\tKEYS%s\tSTATE\n", zone("ZONE"), replicas("COPIES AT"))
 	for _, n := range sortedNodes(st.Nodes) {
 		state := nodeState(n, now)
-		if n.State == directory.Down.String() || n.State == session.Unreachable {
+		if n.State == topology.Down.String() || n.State == session.Unreachable {
 			state = p.style.Bad(state)
 		}
 		if n.Stall != "" {
@@ -115,7 +115,7 @@ func replicaList(st *session.ClusterStatus, n *session.NodeStatus) string {
 	for _, at := range n.Syncing {
 		names = append(names, nameOf(st, at)+" (under way"+until+")")
 	}
-	if n.StoredAt != 0 && n.State == directory.Down.String() {
+	if n.StoredAt != 0 && n.State == topology.Down.String() {
 		names = append(names, nameOf(st, n.StoredAt)+" (on its disk)")
 	}
 	return strings.Join(names, ", ")
@@ -155,11 +155,11 @@ func sortedNodes(nodes []session.NodeStatus) (all []*session.NodeStatus) {
 
 // nodeState is a state, and since when it is if it is out of the ordinary.
 func nodeState(n *session.NodeStatus, now time.Time) string {
-	if n.State == directory.Up.String() || n.Since == 0 {
+	if n.State == topology.Up.String() || n.Since == 0 {
 		return n.State
 	}
 	state := n.State + " for " + formatDuration(now.Sub(time.UnixMilli(n.Since)))
-	if n.State == directory.Down.String() && n.OnDisk && n.Shards > 0 {
+	if n.State == topology.Down.String() && n.OnDisk && n.Shards > 0 {
 		state += ", keys on its disk"
 	}
 	return state
@@ -271,7 +271,7 @@ func shardState(st *session.ClusterStatus, s *session.ShardStatus, now time.Time
 	return state
 }
 
-func nameOf(st *session.ClusterStatus, number directory.MemberNumber) string {
+func nameOf(st *session.ClusterStatus, number topology.MemberNumber) string {
 	if number == 0 {
 		return "nobody"
 	}

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -25,21 +25,21 @@ func testID(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
 // threeNodes is a cluster of which one node is down and one shard moves.
 func threeNodes() *session.ClusterStatus {
-	d := &directory.Topology{
-		Slots: directory.EvenSlots(4), Epoch: 40, ClusterID: testID(9), ClusterName: "shop", Self: 1, Leader: 2,
-		Voters: []directory.MemberNumber{1, 2, 3},
-		Assignments: []directory.Assignment{
+	d := &topology.Topology{
+		Slots: topology.EvenSlots(4), Epoch: 40, ClusterID: testID(9), ClusterName: "shop", Self: 1, Leader: 2,
+		Voters: []topology.MemberNumber{1, 2, 3},
+		Assignments: []topology.Assignment{
 			{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
 			{Primary: 3, Epoch: 4, LostAt: testTime - 180_000, LostKeys: 70},
 		},
 	}
 	for i := 1; i <= 3; i++ {
-		d.Members = append(d.Members, directory.Member{
-			Number: directory.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i), Zone: string(rune('a' + i)),
-			Host: fmt.Sprint("10.0.0.", i), ClientPort: 6378 + i, Status: directory.Status{Since: testTime - 3_600_000},
+		d.Members = append(d.Members, topology.Member{
+			Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i), Zone: string(rune('a' + i)),
+			Host: fmt.Sprint("10.0.0.", i), ClientPort: 6378 + i, Status: topology.Status{Since: testTime - 3_600_000},
 		})
 	}
-	d.Members[1].State, d.Members[2].State = directory.Leaving, directory.Down
+	d.Members[1].State, d.Members[2].State = topology.Leaving, topology.Down
 	st := session.StatusOf(d)
 	st.Nodes[0].Keys, st.Nodes[0].LastHeartbeat = 1_234_567, testTime-200
 	st.Nodes[1].Keys, st.Nodes[1].LastHeartbeat = 10, testTime-100
@@ -108,7 +108,7 @@ func TestStatusOfKept(t *testing.T) {
 func TestStatusOfCopies(t *testing.T) {
 	st := threeNodes()
 	st.ReplicationFactor = 2
-	st.Nodes[0].InSync, st.Nodes[1].Syncing = []directory.MemberNumber{2}, []directory.MemberNumber{1}
+	st.Nodes[0].InSync, st.Nodes[1].Syncing = []topology.MemberNumber{2}, []topology.MemberNumber{1}
 	st.Shards[1].UnderReplicated = true
 	st.Failovers = []session.FailoverStatus{
 		{From: 2, To: 1, At: testTime - 48*3_600_000, Shards: 9}, {From: 3, To: 1, At: testTime - 60_000, UnresponsiveMillis: 2600, Shards: 1},
@@ -143,10 +143,10 @@ func TestVerdict(t *testing.T) {
 		},
 		"This node has lost touch with most of the cluster.": func(st *session.ClusterStatus) {
 			all(st)
-			st.ApplyLocalView(false, func(directory.MemberNumber) bool { return true })
+			st.ApplyLocalView(false, func(topology.MemberNumber) bool { return true })
 		},
 		"2 of 4 shards do not answer.": func(st *session.ClusterStatus) { // before the catalog says so
-			st.ApplyLocalView(true, func(n directory.MemberNumber) bool { return n == 2 })
+			st.ApplyLocalView(true, func(n topology.MemberNumber) bool { return n == 2 })
 		},
 	} {
 		st := threeNodes()
@@ -160,7 +160,7 @@ func TestVerdict(t *testing.T) {
 }
 
 func TestManyShardsShareLines(t *testing.T) {
-	st := session.StatusOf(directory.SingleNode(directory.EvenSlots(1024)))
+	st := session.StatusOf(topology.SingleNode(topology.EvenSlots(1024)))
 	for i := range st.Shards {
 		st.Shards[i].Keys, st.Shards[i].Epoch = 1, uint64(i)
 	}
@@ -218,10 +218,10 @@ func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
 	return &copied, nil
 }
 func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.note("rebalance") }
-func (f *fakeCluster) Drain(_ context.Context, n directory.MemberNumber) error {
+func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
 	return f.note("drain %d", n)
 }
-func (f *fakeCluster) Remove(_ context.Context, n directory.MemberNumber) error {
+func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
 	return f.note("forget %d", n)
 }
 func (f *fakeCluster) Recover(context.Context) error {
@@ -233,21 +233,21 @@ func (f *fakeCluster) Recover(context.Context) error {
 	f.mu.Unlock()
 	return f.note("recover")
 }
-func (f *fakeCluster) Move(_ context.Context, shard int, to directory.MemberNumber) error {
+func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
 	return f.note("move %d to %d", shard, to)
 }
 func (f *fakeCluster) Links() []session.PeerLink { return nil }
 
 // clusterNode is a node in this process, and its port.
-func clusterNode(t *testing.T, c session.Cluster, change ...func(*gateway.Config)) string {
+func clusterNode(t *testing.T, c session.Cluster, change ...func(*server.Config)) string {
 	t.Helper()
-	cfg := gateway.DefaultConfig()
+	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 1
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	for _, f := range change {
 		f(&cfg)
 	}
-	g, err := gateway.Start(cfg)
+	g, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -258,9 +258,9 @@ func clusterNode(t *testing.T, c session.Cluster, change ...func(*gateway.Config
 		d := *g.Server.Env.Topology.Load()
 		d.Epoch, d.Members = 2, nil
 		for i := 1; i <= 3; i++ {
-			d.Members = append(d.Members, directory.Member{Number: directory.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
+			d.Members = append(d.Members, topology.Member{Number: topology.MemberNumber(i), ID: testID(i), Name: fmt.Sprint("node-", i)})
 		}
-		d.Members[2].State = directory.Down
+		d.Members[2].State = topology.Down
 		g.Server.Env.Topology.Advance(&d)
 	}
 	return strconv.Itoa(g.Addr().Port)
@@ -298,7 +298,7 @@ func TestClusterCommands(t *testing.T) {
 func TestClusterErrors(t *testing.T) {
 	f := &fakeCluster{st: threeNodes(), fail: errors.New("the catalog has no leader now")}
 	port, alone := clusterNode(t, f), clusterNode(t, nil)
-	locked := clusterNode(t, nil, func(c *gateway.Config) { c.RequirePass = "secret" })
+	locked := clusterNode(t, nil, func(c *server.Config) { c.RequirePass = "secret" })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

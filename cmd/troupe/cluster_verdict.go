@@ -6,9 +6,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // exitCode ends the program with a code of its own, without a message.
@@ -28,7 +28,7 @@ func allServed(st *session.ClusterStatus) bool {
 const statsWindowSeconds = 4
 
 // figuresOf returns what the nodes have done lately. more are further words of TROUPE FIGURES.
-func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []figures.Node, err error) {
+func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []stats.Node, err error) {
 	text, err := node.call(append([]string{"TROUPE", "FIGURES", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []f
 }
 
 // verdict writes how the cluster is, in the words of its page and its alerts.
-func (p *statusView) printHealth(w io.Writer, st *session.ClusterStatus, nodes []figures.Node, now time.Time) {
+func (p *statusView) printHealth(w io.Writer, st *session.ClusterStatus, nodes []stats.Node, now time.Time) {
 	for _, f := range health.Evaluate(&health.Cluster{Status: st, Nodes: nodes, Now: now.UnixMilli(), Target: p.target}) {
 		switch f.Level {
 		case health.Critical:

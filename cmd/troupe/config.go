@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway"
-	"github.com/troupedb/troupe/gateway/settings"
-	"github.com/troupedb/troupe/gateway/settings/conf"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
 // Each setting is a flag, and each flag is a directive of the configuration file. So a value has one way into the node. The
@@ -42,9 +42,9 @@ var multiArgDirectives = []string{
 var secretFlags = []string{"requirepass", "masterauth", "alert-webhook"}
 
 // addOtherSettings adds a hidden flag for each setting that has none yet, and the flags for secrets.
-func addOtherSettings(f *pflag.FlagSet, cfg *gateway.Config) {
+func addOtherSettings(f *pflag.FlagSet, cfg *server.Config) {
 	names := maps.Clone(directiveAliases)
-	for _, s := range settings.All() {
+	for _, s := range config.All() {
 		if s.Alias != "" {
 			names[s.Alias] = s.Name
 		}
@@ -52,7 +52,7 @@ func addOtherSettings(f *pflag.FlagSet, cfg *gateway.Config) {
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(names[name], name))
 	})
-	for _, s := range settings.All() {
+	for _, s := range config.All() {
 		if f.Lookup(s.Name) == nil {
 			f.VarPF(settingFlag{cfg, s.Name}, s.Name, "", "`value`").Hidden = true
 		}
@@ -75,7 +75,7 @@ func optionalConfigFile(cmd *cobra.Command, args []string) error {
 }
 
 // readConfig gives flags that have no value yet those of a file. It returns a message for each value that it replaces.
-func readConfig(flags *pflag.FlagSet, cfg *gateway.Config, path string) (notes []string, err error) {
+func readConfig(flags *pflag.FlagSet, cfg *server.Config, path string) (notes []string, err error) {
 	directives, err := conf.Read(path)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func readConfig(flags *pflag.FlagSet, cfg *gateway.Config, path string) (notes [
 			return nil, fmt.Errorf("%s: %s: %w", d.Location(), terminal.Quote(d.Name), err) // its value may be a secret
 		}
 	}
-	cfg.Settings[settings.ConfigFile], err = filepath.Abs(path)
+	cfg.Settings[config.ConfigFile], err = filepath.Abs(path)
 	return notes, err
 }
 
@@ -138,7 +138,7 @@ func flagOrigin(f *pflag.Flag) string {
 }
 
 // readSecrets sets flags from the files that are named for them. A line break at the end is not part of a secret.
-func readSecrets(flags *pflag.FlagSet, cfg *gateway.Config) error {
+func readSecrets(flags *pflag.FlagSet, cfg *server.Config) error {
 	for _, name := range secretFlags {
 		f, file := flags.Lookup(name), flags.Lookup(name+"-file")
 		if file.Value.String() == "" {
@@ -158,14 +158,14 @@ func readSecrets(flags *pflag.FlagSet, cfg *gateway.Config) error {
 		if err := cmp.Or(err, flags.Set(name, secret)); err != nil {
 			return fmt.Errorf("--%s: %w", file.Name, err)
 		}
-		cfg.Settings[settings.SecretsInFiles] += " " + name
+		cfg.Settings[config.SecretsInFiles] += " " + name
 	}
 	return nil
 }
 
 // withoutEffect returns a line for each setting that was given and that nothing obeys.
-func ignoredSettings(flags *pflag.FlagSet, cfg *gateway.Config) (notes []string) {
-	for _, s := range settings.All() {
+func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) {
+	for _, s := range config.All() {
 		if f := flags.Lookup(s.Name); f.Changed && s.NoEffectReason != "" {
 			notes = append(notes, flagOrigin(f)+" has no effect: "+s.NoEffectReason)
 		}
@@ -177,7 +177,7 @@ func ignoredSettings(flags *pflag.FlagSet, cfg *gateway.Config) (notes []string)
 }
 
 // overruled returns a line for each setting that was given and for which the cluster has another value.
-func overriddenSettings(flags *pflag.FlagSet, g *gateway.Gateway) (notes []string) {
+func overriddenSettings(flags *pflag.FlagSet, g *server.Gateway) (notes []string) {
 	for _, c := range g.Server.Config.Changes() {
 		if f := flags.Lookup(c.Name); f.Changed && c.Name != "copies" { // the node tells of that one itself
 			notes = append(notes, flagOrigin(f)+" has no effect: the cluster has another value, which CONFIG SET changes")

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 const (
@@ -71,7 +71,7 @@ func daemonize(out io.Writer) error {
 
 // pidFile is the file with the number of the node's process.
 type pidFile struct {
-	cfg     *gateway.Config
+	cfg     *server.Config
 	once    sync.Once
 	written string
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // detach gives a child a session of its own, without a terminal.
@@ -22,7 +22,7 @@ var facilities = map[string]syslog.Priority{
 }
 
 // openSyslog returns a handler for the system's log.
-func openSyslog(cfg *gateway.Config) (slog.Handler, error) {
+func openSyslog(cfg *server.Config) (slog.Handler, error) {
 	facility := facilities[strings.ToLower(cmp.Or(cfg.Settings["syslog-facility"], "local0"))]
 	w, err := syslog.New(facility|syslog.LOG_NOTICE, cmp.Or(cfg.Settings["syslog-ident"], "redis"))
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // maxDevNodes bounds what one terminal is to start.
@@ -48,7 +48,7 @@ func devCommand() *cobra.Command {
 				dir = made
 			}
 			if !c.Flags().Changed("slots-port") {
-				clusterModePort = gateway.DerivedPort("slots-port", port)
+				clusterModePort = server.DerivedPort("slots-port", port)
 			}
 			d, err := newDevCluster(c, node.Flags(), nodes, port, clusterModePort, dir)
 			if err != nil {

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/freeport"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // portsInARow finds a port that is free, with the ones after it.
@@ -107,7 +107,7 @@ func TestNodesEndWithDev(t *testing.T) {
 		t.Fatal(err)
 	}
 	out.await(t, "Nodes that run: 1.")
-	c, err := wire.Dial("127.0.0.1:"+port, patience)
+	c, err := client.Dial("127.0.0.1:"+port, patience)
 	if err != nil {
 		t.Fatal(err)
 	}

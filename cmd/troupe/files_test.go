@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/bench/freeport"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // TestFewFiles: where a process may have few files open, a node raises the limit if it has
@@ -38,7 +38,7 @@ func TestFewFiles(t *testing.T) {
 	out.await(t, "Connect:")
 	most := 0
 	for i := range clients {
-		c, err := wire.Dial("127.0.0.1:"+port, patience)
+		c, err := client.Dial("127.0.0.1:"+port, patience)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +98,7 @@ func TestConsoleFloodLeavesFiles(t *testing.T) {
 		}
 		r.Body.Close()
 	}
-	c, err := wire.Dial("127.0.0.1:"+port, patience)
+	c, err := client.Dial("127.0.0.1:"+port, patience)
 	if err != nil {
 		t.Fatal(err)
 	}

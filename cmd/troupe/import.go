@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway/importer"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
 )
 
 // importPoll is how often the node is asked how far an import is.
@@ -80,7 +80,7 @@ func newImportRun(c *cobra.Command, node *nodeClient) *importRun {
 }
 
 // ask sends TROUPE IMPORT with these words.
-func (m *importRun) call(args ...string) (st importer.Status, err error) {
+func (m *importRun) call(args ...string) (st upstream.Status, err error) {
 	text, err := m.node.call(append([]string{"TROUPE", "IMPORT"}, args...)...)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &st)
@@ -113,14 +113,14 @@ func (m *importRun) clearProgress() {
 }
 
 // await shows what look says of the status, until that is nothing.
-func (m *importRun) await(describe func(*importer.Status) string) (importer.Status, error) {
+func (m *importRun) await(describe func(*upstream.Status) string) (upstream.Status, error) {
 	defer m.clearProgress()
 	for {
 		st, err := m.call("STATUS")
 		if err != nil {
 			return st, err
 		}
-		if st.Phase == importer.Failed || st.Phase == importer.None {
+		if st.Phase == upstream.Failed || st.Phase == upstream.None {
 			return st, errors.New(describeImport(&st))
 		}
 		line := describe(&st)
@@ -173,17 +173,17 @@ func (m *importRun) fromServer(source string, confirm func() error) error {
 	}
 	m.began = time.Now()
 	copying := m.began
-	st, err = m.await(func(st *importer.Status) string {
+	st, err = m.await(func(st *upstream.Status) string {
 		switch st.Phase {
-		case importer.Following:
+		case upstream.Following:
 			return ""
-		case importer.Copying:
+		case upstream.Copying:
 			return describeImport(st) + timeLeft(copying, st.Keys, st.Source.Keys)
 		}
 		copying = time.Now()
 		return describeImport(st)
 	})
-	if st.Phase == importer.Failed && st.Unchanged {
+	if st.Phase == upstream.Failed && st.Unchanged {
 		m.printWarnings(&st)
 		if _, stopErr := m.call("STOP"); stopErr == nil {
 			return fmt.Errorf("nothing was imported from %s: %s\nThe cluster's data is unchanged, and it accepts writes",
@@ -199,7 +199,7 @@ func (m *importRun) fromServer(source string, confirm func() error) error {
 }
 
 // saySkipped names the data of the source that is not imported or may not work, if there is any.
-func (m *importRun) printWarnings(st *importer.Status) {
+func (m *importRun) printWarnings(st *upstream.Status) {
 	if st.Skipped != "" {
 		m.printf("%s", st.Skipped)
 	}
@@ -216,22 +216,22 @@ func timeLeft(began time.Time, done, total int64) string {
 	return " About " + formatDuration(time.Duration(float64(time.Since(began))*float64(total-done)/float64(done))) + " left."
 }
 
-func describeImport(st *importer.Status) string {
+func describeImport(st *upstream.Status) string {
 	from := st.Source.Address
 	switch {
-	case st.Phase == importer.None:
+	case st.Phase == upstream.None:
 		return "No import is under way."
-	case st.Phase == importer.Failed:
+	case st.Phase == upstream.Failed:
 		return fmt.Sprintf("the import from %s has failed: %s\nIf a replicated command failed, the data here may include "+
 			"part of its transaction or later writes.\nBegin it again, or let clients write here with `troupe import stop`",
 			from, st.Problem)
-	case st.Phase == importer.Connecting && st.Verified > 0:
+	case st.Phase == upstream.Connecting && st.Verified > 0:
 		return fmt.Sprintf("Receiving and verifying the snapshot of %s: %s keys.", from, formatCount(st.Verified))
-	case st.Phase == importer.Connecting && st.Problem != "":
+	case st.Phase == upstream.Connecting && st.Problem != "":
 		return "Trying again: " + st.Problem
-	case st.Phase == importer.Connecting:
+	case st.Phase == upstream.Connecting:
 		return "Waiting for the snapshot of " + from + "."
-	case st.Phase == importer.Following:
+	case st.Phase == upstream.Following:
 		return fmt.Sprintf("Following %s, %s bytes behind: %s keys copied, %s commands since.", from, formatCount(st.LagBytes), formatCount(st.Keys), formatCount(st.Applied))
 	}
 	return fmt.Sprintf("Copying from %s: %s of %s keys.", from, formatCount(st.Keys), formatCount(max(st.Source.Keys, st.Keys)))
@@ -242,7 +242,7 @@ func (m *importRun) status() error {
 	if err != nil {
 		return err
 	}
-	if st.Phase == importer.Failed {
+	if st.Phase == upstream.Failed {
 		return errors.New(describeImport(&st))
 	}
 	m.printWarnings(&st)
@@ -256,7 +256,7 @@ func (m *importRun) check() error {
 	if _, err := m.call("CHECK"); err != nil {
 		return err
 	}
-	st, err := m.await(func(st *importer.Status) string {
+	st, err := m.await(func(st *upstream.Status) string {
 		switch {
 		case st.Check == nil || st.Check.Done:
 			return ""
@@ -286,7 +286,7 @@ func (m *importRun) switchOver() error {
 	const tries = 20
 	defer m.clearProgress()
 	st, err := m.call("SWITCH")
-	for try := 1; err != nil && err.Error() == importer.ErrBehind.Error() && try < tries && m.ctx.Err() == nil; try++ {
+	for try := 1; err != nil && err.Error() == upstream.ErrBehind.Error() && try < tries && m.ctx.Err() == nil; try++ {
 		m.progress("Catching up with the source.")
 		st, err = m.call("SWITCH")
 	}

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/importer"
-	"github.com/troupedb/troupe/shard/words"
+	"github.com/troupedb/troupe/gateway/redisync/upstream"
+	"github.com/troupedb/troupe/shard/argbuf"
 )
 
 // uploadChunk is how many bytes of files go to the node with one command.
@@ -60,7 +60,7 @@ func (m *importRun) fromFiles(paths []string, confirm func() error) error {
 }
 
 // upload sends the node so many bytes of files, and returns when the cluster has their keys.
-func (m *importRun) upload(in io.Reader, size int64) (st importer.Status, err error) {
+func (m *importRun) upload(in io.Reader, size int64) (st upstream.Status, err error) {
 	defer m.clearProgress()
 	if st, err = m.call("FILES"); err != nil {
 		return st, err
@@ -73,7 +73,7 @@ func (m *importRun) upload(in io.Reader, size int64) (st importer.Status, err er
 			_, stopErr := m.call("STOP")
 			return st, errors.Join(fmt.Errorf("the import was stopped: %w", err), stopErr)
 		}
-		if st, err = m.call("DATA", string(chunk[:n])); err != nil || st.Phase == importer.Done {
+		if st, err = m.call("DATA", string(chunk[:n])); err != nil || st.Phase == upstream.Done {
 			return st, err
 		}
 		if sent += int64(n); n == 0 {
@@ -85,7 +85,7 @@ func (m *importRun) upload(in io.Reader, size int64) (st importer.Status, err er
 }
 
 // openRedisFile opens an RDB file or an AOF, and returns its size.
-func openRedisFile(file importer.File) (f *os.File, size int64, err error) {
+func openRedisFile(file upstream.File) (f *os.File, size int64, err error) {
 	path := file.Name
 	if f, err = os.Open(path); err != nil {
 		return nil, 0, fmt.Errorf("%w: a source is a file, or is written redis://HOST:PORT", err)
@@ -93,7 +93,7 @@ func openRedisFile(file importer.File) (f *os.File, size int64, err error) {
 	head := make([]byte, len("VALKEY"))
 	n, _ := f.ReadAt(head, 0) // an AOF may be empty
 	about, err := f.Stat()
-	if err == nil && (!about.Mode().IsRegular() || n > 0 && !importer.IsRDB(head) && head[0] != '*' && head[0] != '#') {
+	if err == nil && (!about.Mode().IsRegular() || n > 0 && !upstream.IsRDB(head) && head[0] != '*' && head[0] != '#') {
 		err = fmt.Errorf("%s is neither an RDB file nor an AOF", path)
 	}
 	if err == nil && about.Size() == 0 && !file.MayBeEmpty {
@@ -107,7 +107,7 @@ func openRedisFile(file importer.File) (f *os.File, size int64, err error) {
 }
 
 // listFiles returns the files of an AOF in their order if paths is its directory or its manifest, and otherwise paths.
-func listFiles(paths []string) (files []importer.File, err error) {
+func listFiles(paths []string) (files []upstream.File, err error) {
 	manifest := paths[0]
 	if entries, err := os.ReadDir(manifest); err == nil {
 		entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return filepath.Ext(e.Name()) != ".manifest" })
@@ -118,7 +118,7 @@ func listFiles(paths []string) (files []importer.File, err error) {
 	}
 	if len(paths) > 1 || filepath.Ext(manifest) != ".manifest" {
 		for _, path := range paths {
-			files = append(files, importer.File{Name: path})
+			files = append(files, upstream.File{Name: path})
 		}
 		return files, nil
 	}
@@ -133,22 +133,22 @@ func listFiles(paths []string) (files []importer.File, err error) {
 }
 
 // parseManifest returns the base file and the incremental files that the manifest of an AOF in dir lists.
-func parseManifest(text, dir string) ([]importer.File, error) {
-	var base, increments []importer.File
+func parseManifest(text, dir string) ([]upstream.File, error) {
+	var base, increments []upstream.File
 	var lastSeq int
 	seen := map[string]bool{}
 	for line := range strings.Lines(text) {
 		if line[0] == '#' {
 			continue
 		}
-		all, ok := words.Split(line)
+		all, ok := argbuf.Split(line)
 		fields := map[string]string{}
 		for i := 0; i+1 < len(all); i += 2 {
 			fields[all[i]] = all[i+1]
 		}
 		name, kind := fields["file"], fields["type"]
 		seq, err := strconv.Atoi(fields["seq"])
-		file := importer.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb"}
+		file := upstream.File{Name: filepath.Join(dir, name), MayBeEmpty: filepath.Ext(name) != ".rdb"}
 		switch {
 		case !ok || len(all)%2 != 0 || err != nil || !filepath.IsLocal(name) || !strings.HasSuffix(line, "\n"):
 			return nil, fmt.Errorf("the line %q is malformed or incomplete", line)

@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // openLog gives the node its logger. What it says to people goes to a log file too; with JSON it goes to the log only.
-func openLog(cmd *cobra.Command, cfg *gateway.Config, child bool) error {
+func openLog(cmd *cobra.Command, cfg *server.Config, child bool) error {
 	out, file := cmd.ErrOrStderr(), logFile(cfg.Settings["logfile"])
 	if file != "" {
 		f, err := file.open()

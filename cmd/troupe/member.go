@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // memberFlags say how a node takes part in a cluster.
 type memberFlags struct {
-	gateway.ClusterConfig
+	server.ClusterConfig
 	isolated, insecure bool
 	secret, secretFile string
 	tlsDir             string
@@ -36,10 +36,10 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.Cluster, "cluster", "troupe", "`name` of the cluster; nodes of other names are left alone")
 	f.StringVar(&m.Name, "name", "", "the node's own `name` in the cluster (its address and port)")
 	f.StringVar(&m.Zone, "zone", "", "where the node is, a `name` of a rack or a data centre; shards are spread over zones")
-	f.IntVar(&m.shards, "shards", gateway.DefaultShards, "`number` of shards of a cluster that this node founds, 1 to 1024; it never changes\n"+
+	f.IntVar(&m.shards, "shards", server.DefaultShards, "`number` of shards of a cluster that this node founds, 1 to 1024; it never changes\n"+
 		"no more nodes than that can have keys; with --bootstrap-expect the default is at least four for each node")
 	f.IntVar(&m.ReplicationFactor, "copies", 0, fmt.Sprintf("`number` of nodes that keep each key, 1 to %d, in a cluster that this node founds (%d)\n"+
-		"CONFIG SET copies changes it", directory.MaxReplicationFactor, directory.DefaultReplicationFactor))
+		"CONFIG SET copies changes it", topology.MaxReplicationFactor, topology.DefaultReplicationFactor))
 	f.BoolVar(&m.Witness, "witness", false, "keep no keys, and vote\nwith a witness on any third machine either of two nodes may die, and the "+
 		"other one serves all keys; it takes about 15 MB, and forwards what clients ask it for, as any node does")
 	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node: join no cluster, and let no node join")
@@ -71,12 +71,12 @@ var errTLSRequired = errors.New("nodes that speak over a network need --tls-cert
 	"or --tls-dir with a folder that `troupe cert` makes; or give --insecure, if nobody else can read the traffic")
 
 // apply makes the node's configuration of the flags.
-func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
+func (m *memberFlags) apply(cfg *server.Config, cmd *cobra.Command) error {
 	cfg.Shards, cfg.Progress = m.shards, startupReporter(cmd.OutOrStdout(), time.Now)
 	if !cmd.Flags().Changed("shards") {
-		cfg.Shards = gateway.ShardsFor(m.Expect)
+		cfg.Shards = server.ShardsFor(m.Expect)
 	}
-	binds, err := gateway.BindAddresses(cfg.Bind)
+	binds, err := server.BindAddresses(cfg.Bind)
 	if err := cmp.Or(err, m.resolveTLSFiles(cfg)); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (m *memberFlags) apply(cfg *gateway.Config, cmd *cobra.Command) error {
 			return fmt.Errorf("--tls-cert, --tls-key, --tls-ca: %w", err)
 		}
 		c.TLS.Name = m.tlsName
-		cfg.PeerTLS = &gateway.PeerTLS{Client: c.TLS.ClientConfig, Server: c.TLS.ServerConfig()}
+		cfg.PeerTLS = &server.PeerTLS{Client: c.TLS.ClientConfig, Server: c.TLS.ServerConfig()}
 	}
 	loopback := c.Host == "localhost" || ip != nil && ip.IsLoopback()
 	if !loopback && !m.insecure && c.TLS == nil {

@@ -7,8 +7,8 @@ import (
 	"net"
 	"os"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
 )
 
@@ -28,8 +28,8 @@ func (m *memberFlags) checkIsolated() error {
 
 // check tells which flags do not go together, or have a value that cannot be.
 func (m *memberFlags) check() error {
-	if m.ReplicationFactor < 0 || m.ReplicationFactor > directory.MaxReplicationFactor {
-		return fmt.Errorf("--copies %d: give a number from 1 to %d", m.ReplicationFactor, directory.MaxReplicationFactor)
+	if m.ReplicationFactor < 0 || m.ReplicationFactor > topology.MaxReplicationFactor {
+		return fmt.Errorf("--copies %d: give a number from 1 to %d", m.ReplicationFactor, topology.MaxReplicationFactor)
 	}
 	for _, n := range []struct{ flag, name string }{{"name", m.Name}, {"cluster", m.Cluster}, {"zone", m.Zone}} {
 		if n.name != "" && !membership.IsValidName(n.name) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // TestStartupTells: nothing at first, then what is waited for, and every so often that
@@ -116,7 +116,7 @@ func TestJoinCanBeStopped(t *testing.T) {
 	defer cancel()
 	var out buffer
 	ended := make(chan error, 1)
-	cfg := gateway.DefaultConfig()
+	cfg := server.DefaultConfig()
 	go func() {
 		ended <- commandTo(ctx, &out, "node", "--port", "0", "--join", fmt.Sprint(cfg.Bind, ":", taken(t)), "--cluster", t.Name())
 	}()

@@ -17,10 +17,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway"
-	"github.com/troupedb/troupe/gateway/collector"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/console"
-	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/gcpolicy"
 )
 
 const nodeHelp = `Starts a node and serves Redis clients until it is told to stop (Ctrl-C or SIGTERM). Then it hands
@@ -50,7 +50,7 @@ Each flag can also be given as an environment variable, such as TROUPE_GOSSIP_PO
 variables, and these the file.`
 
 func nodeCommand() *cobra.Command {
-	cfg := gateway.DefaultConfig()
+	cfg := server.DefaultConfig()
 	cfg.Settings = map[string]string{}
 	n := &nodeOptions{cfg: &cfg, appendOnly: true}
 	cmd := &cobra.Command{Use: "node [FILE]", Short: "Start a node", Long: nodeHelp, Args: optionalConfigFile, RunE: n.run}
@@ -68,7 +68,7 @@ func nodeCommand() *cobra.Command {
 	f.StringVar(&cfg.MaxMemoryPolicy, "maxmemory-policy", cfg.MaxMemoryPolicy, "`which` keys go when there is no more room\nnoeviction: none, writes are refused; "+
 		"allkeys- or volatile- (those that expire) with lru, lfu or random; volatile-ttl")
 	f.StringVar(&cfg.EnableDebug, "enable-debug-command", cfg.EnableDebug, "`who` may use DEBUG: no, yes, or local (clients on this machine)")
-	f.StringVar(&n.save, "save", settings.DefaultSave, "after `seconds changes` dump.rdb is written\nin the working folder; any number of such "+
+	f.StringVar(&n.save, "save", config.DefaultSave, "after `seconds changes` dump.rdb is written\nin the working folder; any number of such "+
 		"pairs. The last node of a cluster writes it at its end, too, and the one that founds a cluster reads it. \"\": none of that, as with --dir")
 	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` of the page for people, and of /metrics, /health and /ready\nthe default is --port + 2742; 0: none")
 	f.StringVar(&n.level, "log-level", "warn", "`what` is logged: debug, info or warn\nto standard error; CONFIG SET loglevel changes it")
@@ -107,18 +107,18 @@ func addServiceFlags(f *pflag.FlagSet, n *nodeOptions) {
 }
 
 // runNode returns when the node has ended. It calls started each time that it begins to serve.
-func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Config, *gateway.Gateway)) error {
+func runNode(cmd *cobra.Command, cfg server.Config, started func(*server.Config, *server.Gateway)) error {
 	slog.SetDefault(cfg.Logger)
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
 	var err error
-	if cfg.ContainerMemory, err = gateway.ContainerMemoryLimit(); err != nil {
+	if cfg.ContainerMemory, err = server.ContainerMemoryLimit(); err != nil {
 		cfg.Logger.Warn("the container's memory limit is unknown, so maxmemory has no default: set --maxmemory", "error", err)
 	}
 	// Event loops keep their processors while they wait, so the rest of the program, the
 	// collector too, has as many beside them as without.
-	cfg.Loops, cfg.DedicatedProcs = gateway.DefaultLoops(), true
+	cfg.Loops, cfg.DedicatedProcs = server.DefaultLoops(), true
 	if n, err := strconv.Atoi(cfg.Settings["io-threads"]); err == nil {
 		cfg.Loops = n
 	}
@@ -127,7 +127,7 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 	cfg.Notify = func(what string) { fmt.Fprintln(cmd.OutOrStdout(), what) }
 	cfg.Notify, cfg.Progress = withSystemdStatus(cfg.Notify), withSystemdStatus(cfg.Progress)
 	for restart := true; restart; {
-		g, err := gateway.Join(cmd.Context(), cfg)
+		g, err := server.Join(cmd.Context(), cfg)
 		if errors.Is(err, context.Canceled) { // it was told to end before it served
 			break
 		}
@@ -136,7 +136,7 @@ func runNode(cmd *cobra.Command, cfg gateway.Config, started func(*gateway.Confi
 		}
 		started(&cfg, g)
 		notifySystemd("READY=1\nSTATUS=It serves clients.")
-		gc := collector.Start(g.CommandCounter(), cfg.Cluster != nil && cfg.Cluster.Witness)
+		gc := gcpolicy.Start(g.CommandCounter(), cfg.Cluster != nil && cfg.Cluster.Witness)
 		waitForShutdown(cmd.Context(), g)
 		gc.Stop()
 		if err := stopNode(g); err != nil {
@@ -155,7 +155,7 @@ const stalledStopTimeout = 30 * time.Second
 
 // stopNode stops a node. It gives up on one that is stalled, because Stop waits for the event loops, and a process that
 // neither serves nor exits is not restarted by its supervisor.
-func stopNode(g *gateway.Gateway) error {
+func stopNode(g *server.Gateway) error {
 	stall := g.Server.Stall()
 	if stall.Description == "" {
 		g.Stop()
@@ -175,7 +175,7 @@ func stopNode(g *gateway.Gateway) error {
 }
 
 // whyAnew says why a node starts anew.
-func restartReason(cfg *gateway.Config) string {
+func restartReason(cfg *server.Config) string {
 	if cfg.Cluster.Witness {
 		return "All nodes that kept keys have ended: this witness waits for the next ones."
 	}
@@ -183,7 +183,7 @@ func restartReason(cfg *gateway.Config) string {
 }
 
 // welcome says where the node is, and what to do with it.
-func printStarted(cmd *cobra.Command, cfg *gateway.Config, g *gateway.Gateway, child bool) {
+func printStarted(cmd *cobra.Command, cfg *server.Config, g *server.Gateway, child bool) {
 	at := strings.Join(listenAddresses(g.ListenInfo()), ", ")
 	fmt.Fprintf(cmd.OutOrStdout(), "Troupe listens on %s with %d shards.\n", at, len(g.Node.Env.Shards))
 	if !child {
@@ -192,7 +192,7 @@ func printStarted(cmd *cobra.Command, cfg *gateway.Config, g *gateway.Gateway, c
 }
 
 // addresses returns all at which a node listens for plain clients.
-func listenAddresses(l gateway.ListenInfo) (all []string) {
+func listenAddresses(l server.ListenInfo) (all []string) {
 	for _, host := range l.Hosts {
 		if l.Port != 0 {
 			all = append(all, net.JoinHostPort(host, strconv.Itoa(l.Port)))
@@ -213,7 +213,7 @@ const forceShutdownDelay = time.Second
 
 // awaitEnd returns when the node is to end: a signal or SHUTDOWN makes it hand its shards
 // to others first. Another Ctrl-C, but no other signal, ends that at once.
-func waitForShutdown(ctx context.Context, g *gateway.Gateway) {
+func waitForShutdown(ctx context.Context, g *server.Gateway) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, shutdownSignals()...)
 	defer signal.Stop(signals)
@@ -244,7 +244,7 @@ func waitForShutdown(ctx context.Context, g *gateway.Gateway) {
 }
 
 // greet tells a person what to do with a node that has started.
-func printBanner(w io.Writer, g *gateway.Gateway, cfg *gateway.Config) {
+func printBanner(w io.Writer, g *server.Gateway, cfg *server.Config) {
 	addr := g.Addr()
 	host := addr.IP.String()
 	if addr.IP.IsUnspecified() {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // TestReadmeTellsWhatWorks: the commands in README's table of what works are there.
@@ -16,9 +16,9 @@ func TestReadmeTellsWhatWorks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := gateway.DefaultConfig()
+	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Logger = 0, true, slog.New(slog.DiscardHandler)
-	g, err := gateway.Start(cfg)
+	g, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 func repairCommand() *cobra.Command {
@@ -26,7 +26,7 @@ func repairCommand() *cobra.Command {
 			if err := requireLocalPath(dir); err != nil {
 				return fmt.Errorf("--dir: %w", err)
 			}
-			found, err := gateway.Repair(dir, true)
+			found, err := server.Repair(dir, true)
 			if err != nil {
 				return err
 			}
@@ -41,7 +41,7 @@ func repairCommand() *cobra.Command {
 			if err := confirmer.confirm(c, report.String()+"The rest can be saved."); err != nil {
 				return err
 			}
-			if _, err := gateway.Repair(dir, false); err != nil {
+			if _, err := server.Repair(dir, false); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "%sThe rest is saved: the node can be started again.\n", report.String())

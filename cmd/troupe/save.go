@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway"
-	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/config"
 )
 
 // noSave is --save "" as an environment variable says it, where an empty one says nothing. It is how Redis's files of
@@ -18,12 +18,12 @@ const noSave = `""`
 const dumpName = "dump.rdb"
 
 // keepKeys configures where and when the node saves snapshots. dir is --dir, and given reports whether --save was set.
-func configureSnapshots(cfg *gateway.Config, dir, save string, given bool) error {
+func configureSnapshots(cfg *server.Config, dir, save string, given bool) error {
 	cfg.Dump.Name = cmp.Or(cfg.Settings["dbfilename"], dumpName)
 	if save == noSave {
 		save = ""
 	}
-	if _, ok := settings.ParseSavePoints(save); !ok {
+	if _, ok := config.ParseSavePoints(save); !ok {
 		return fmt.Errorf(`--save %s: give pairs of seconds and changes, such as "300 100 60 10000", or "" for none`, terminal.Quote(save))
 	}
 	cfg.Dump.Load = save != ""
@@ -44,7 +44,7 @@ func configureSnapshots(cfg *gateway.Config, dir, save string, given bool) error
 }
 
 // whereKeysAre says what becomes of the keys when the node ends.
-func describePersistence(cfg *gateway.Config) string {
+func describePersistence(cfg *server.Config) string {
 	switch {
 	case cfg.Cluster != nil && cfg.Cluster.Witness:
 		return "none: a witness votes, and forwards what clients ask for to the nodes that keep keys"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // TestKeysAreThereAgain: a person who starts a node, ends it and starts it again has the keys.
@@ -21,7 +21,7 @@ func TestKeysAreThereAgain(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- commandTo(ctx, &out, append(args, "--isolated", "--port", port)...) }()
 		out.await(t, "Stop: ")
-		c, err := wire.Dial("127.0.0.1:"+port, patience)
+		c, err := client.Dial("127.0.0.1:"+port, patience)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway"
-	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/config"
 )
 
 // nodeStart is what the flags of a node say.
 type nodeOptions struct {
-	cfg         *gateway.Config
+	cfg         *server.Config
 	member      memberFlags
 	level, save string
 	appendOnly  yesNo
@@ -97,7 +97,7 @@ var portFlags = []string{"slots-port", "gossip-port", "actor-port", "stream-port
 // configure completes the node's configuration.
 func (n *nodeOptions) configure(cmd *cobra.Command) error {
 	cfg, flags := n.cfg, cmd.Flags()
-	at, ok := settings.LogLevel(strings.ToLower(n.level))
+	at, ok := config.LogLevel(strings.ToLower(n.level))
 	if !ok {
 		return fmt.Errorf("--log-level %s: give debug, info or warn, or Redis's words: verbose, notice, warning", terminal.Quote(n.level))
 	}
@@ -133,7 +133,7 @@ func (n *nodeOptions) serve(cmd *cobra.Command) error {
 		pid.write()
 		progress(message)
 	}
-	return runNode(cmd, *n.cfg, func(cfg *gateway.Config, g *gateway.Gateway) {
+	return runNode(cmd, *n.cfg, func(cfg *server.Config, g *server.Gateway) {
 		pid.write()
 		for _, note := range overriddenSettings(cmd.Flags(), g) {
 			cfg.Notify(note)

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -57,7 +57,7 @@ func filesIn(dir string) suggest.Files {
 
 // clientFiles returns the files with which a client on this machine connects to a node's TLS port. The paths are
 // absolute, because the reader of a log does not share the node's working directory.
-func clientFiles(cfg *gateway.Config, tlsDir string) suggest.Files {
+func clientFiles(cfg *server.Config, tlsDir string) suggest.Files {
 	auth := strings.ToLower(cfg.Settings["tls-auth-clients"])
 	needsCert := auth == "" || auth == "yes"
 	switch tlsDir = absolute(tlsDir); {

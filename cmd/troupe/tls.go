@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // addTLSFlags adds a node's flags for TLS with clients.
-func addTLSFlags(f *pflag.FlagSet, cfg *gateway.Config, m *memberFlags) {
+func addTLSFlags(f *pflag.FlagSet, cfg *server.Config, m *memberFlags) {
 	const heading = "Encryption for clients"
 	f.StringVar(&m.tlsDir, "tls-dir", "", "`folder` that 'troupe cert' has made for this node\nit stands for all files and keys, also between nodes. "+
 		"Without --tls-port, --port speaks TLS")
@@ -33,7 +33,7 @@ func addTLSFlags(f *pflag.FlagSet, cfg *gateway.Config, m *memberFlags) {
 }
 
 // findFiles fills in the files and keys that --tls-dir and --tls-cluster stand for. Those that were given stay.
-func (m *memberFlags) resolveTLSFiles(cfg *gateway.Config) error {
+func (m *memberFlags) resolveTLSFiles(cfg *server.Config) error {
 	if m.tlsDir == "" {
 		if strings.EqualFold(cfg.Settings["tls-cluster"], "yes") && m.cert == "" {
 			m.cert, m.key, m.ca = cfg.Settings["tls-cert-file"], cfg.Settings["tls-key-file"], cfg.Settings["tls-ca-cert-file"]

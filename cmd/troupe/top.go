@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // topRows is how many commands and keys `troupe top` shows.
@@ -43,7 +43,7 @@ func topCommand() *cobra.Command {
 // top shows figures, and remembers the last ones, as counts of commands only grow.
 type top struct {
 	statusView
-	previous   map[string]figures.Command
+	previous   map[string]stats.Command
 	previousAt time.Time
 }
 
@@ -66,19 +66,19 @@ func (t *top) show(out io.Writer, st *session.ClusterStatus, now time.Time) erro
 }
 
 // showLoad has a line for each node that has answered, and one for all.
-func showLoad(w io.Writer, st *session.ClusterStatus, nodes []figures.Node) {
+func showLoad(w io.Writer, st *session.ClusterStatus, nodes []stats.Node) {
 	fmt.Fprintln(w, "\nNODE\tCOMMANDS/S\tP99\tMEMORY\tCPU\tCLIENTS")
-	var all figures.Sample
-	line := func(name string, m *figures.Sample, processors int) {
-		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n", name, m.Values[figures.Commands], m.Latency.Percentile(0.99).Round(time.Microsecond),
-			formatBytes(float64(m.Values[figures.Memory])), 100*m.Values[figures.CPU]/float32(max(processors, 1)), m.Values[figures.Clients])
+	var all stats.Sample
+	line := func(name string, m *stats.Sample, processors int) {
+		fmt.Fprintf(w, "%s\t%.0f\t%v\t%s\t%.0f %%\t%.0f\n", name, m.Values[stats.Commands], m.Latency.Percentile(0.99).Round(time.Microsecond),
+			formatBytes(float64(m.Values[stats.Memory])), 100*m.Values[stats.CPU]/float32(max(processors, 1)), m.Values[stats.Clients])
 	}
-	slices.SortFunc(nodes, func(a, b figures.Node) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortFunc(nodes, func(a, b stats.Node) int { return cmp.Compare(a.Number, b.Number) })
 	processors := 0
 	for i := range nodes {
 		n := &nodes[i]
 		if last := n.History.Last(); last != nil {
-			line(nameOf(st, directory.MemberNumber(n.Number)), last, n.Processors)
+			line(nameOf(st, topology.MemberNumber(n.Number)), last, n.Processors)
 			all.Add(last)
 			processors += n.Processors
 		}
@@ -89,8 +89,8 @@ func showLoad(w io.Writer, st *session.ClusterStatus, nodes []figures.Node) {
 }
 
 // commands shows those that have taken most time since the last look.
-func (t *top) showCommands(w io.Writer, nodes []figures.Node, now time.Time) {
-	total := map[string]figures.Command{}
+func (t *top) showCommands(w io.Writer, nodes []stats.Node, now time.Time) {
+	total := map[string]stats.Command{}
 	for i := range nodes {
 		for _, c := range nodes[i].Commands {
 			sum := total[c.Name]
@@ -104,13 +104,13 @@ func (t *top) showCommands(w io.Writer, nodes []figures.Node, now time.Time) {
 	if t.previous, t.previousAt = total, now; before == nil {
 		return
 	}
-	var list []figures.Command
+	var list []stats.Command
 	for name, c := range total {
 		if was := before[name]; c.Calls > was.Calls {
-			list = append(list, figures.Command{Name: name, Calls: c.Calls - was.Calls, Nanos: c.Nanos - min(was.Nanos, c.Nanos)})
+			list = append(list, stats.Command{Name: name, Calls: c.Calls - was.Calls, Nanos: c.Nanos - min(was.Nanos, c.Nanos)})
 		}
 	}
-	slices.SortFunc(list, func(a, b figures.Command) int {
+	slices.SortFunc(list, func(a, b stats.Command) int {
 		return cmp.Or(cmp.Compare(b.Nanos, a.Nanos), cmp.Compare(a.Name, b.Name))
 	})
 	fmt.Fprintln(w, "\nCOMMAND\tA SECOND\tEACH")

@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // TestTop: it shows the load of a node, what is called, and which key is hot.
 func TestTop(t *testing.T) {
-	cfg := gateway.DefaultConfig()
+	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.Logger = 0, 1, slog.New(slog.DiscardHandler)
-	g, err := gateway.Start(cfg)
+	g, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestTop(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	go func() {
-		c, err := wire.Dial(g.Addr().String(), time.Second)
+		c, err := client.Dial(g.Addr().String(), time.Second)
 		for err == nil && ctx.Err() == nil {
 			_, err = c.Do(time.Second, "GET", "busy")
 		}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/bench/terminal"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/version"
-	"github.com/troupedb/troupe/gateway/wire"
 )
 
 // TestMisuse: who mistypes something hears what was meant, how the command is used, and
@@ -82,7 +82,7 @@ func TestLogLevel(t *testing.T) {
 	port := strconv.Itoa(portsInARow(t, 1))
 	go func() { ended <- commandTo(ctx, &out, "--isolated", "--log-level", "warn", "--port", port) }()
 	out.await(t, "Connect:")
-	c, err := wire.Dial("127.0.0.1:"+port, patience)
+	c, err := client.Dial("127.0.0.1:"+port, patience)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,13 +3,13 @@ package catalog
 import (
 	"math"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // encodeAnnounced returns nil if nothing is announced.
-func encodeAnnounced(a directory.Announced) *troupev1.CatalogAnnounced {
-	if a == (directory.Announced{}) {
+func encodeAnnounced(a topology.Announced) *troupev1.CatalogAnnounced {
+	if a == (topology.Announced{}) {
 		return nil
 	}
 	return &troupev1.CatalogAnnounced{
@@ -18,8 +18,8 @@ func encodeAnnounced(a directory.Announced) *troupev1.CatalogAnnounced {
 	}
 }
 
-func decodeAnnounced(e *troupev1.CatalogAnnounced) (a directory.Announced, ok bool) {
-	a = directory.Announced{
+func decodeAnnounced(e *troupev1.CatalogAnnounced) (a topology.Announced, ok bool) {
+	a = topology.Announced{
 		IP: string(e.GetIp()), Hostname: string(e.GetHostname()),
 		ClientPort: uint16(e.GetClientPort()), ClusterModePort: uint16(e.GetSlotsPort()), TLSPort: uint16(e.GetTlsPort()),
 	}

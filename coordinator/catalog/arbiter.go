@@ -1,6 +1,6 @@
 package catalog
 
-import "github.com/troupedb/troupe/actors/directory"
+import "github.com/troupedb/troupe/actors/topology"
 
 const (
 	// proposeAgain is after how many milliseconds without an effect a proposal is repeated, as it may be lost.
@@ -62,7 +62,7 @@ func (a *LeaseManager) leaseOf(m *Member, now int64) *leaseState {
 		b = &leaseState{incarnation: m.Incarnation, ackedAt: now, heartbeatAt: now - maxHeartbeatAge}
 		a.leases[m.ID] = b
 	}
-	switch down := m.State == directory.Down; {
+	switch down := m.State == topology.Down; {
 	case down && !b.down:
 		b.down, b.downProposed, b.proposedAt = true, false, 0
 	case !down && b.down:

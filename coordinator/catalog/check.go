@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // check returns an error if the state is not valid. Every entry must keep it valid, and a snapshot is checked
@@ -33,7 +33,7 @@ func (s *State) check() error {
 }
 
 func (s *State) checkMembers() error {
-	ids, raftIDs, incarnations := map[string]bool{}, map[uint64]bool{}, map[directory.IncarnationID]bool{}
+	ids, raftIDs, incarnations := map[string]bool{}, map[uint64]bool{}, map[topology.IncarnationID]bool{}
 	for i := range s.members {
 		m := &s.members[i]
 		switch {
@@ -43,7 +43,7 @@ func (s *State) checkMembers() error {
 			return fmt.Errorf("member %d: its identity is another's", m.Number)
 		case m.IncarnationID == 0 || incarnations[m.IncarnationID]:
 			return fmt.Errorf("member %d: its process has the number of another's, or none", m.Number)
-		case m.inSyncVersion > s.applied || m.Incarnation == 0 && (m.State != directory.Down || s.ShardCount(m.Number) > 0):
+		case m.inSyncVersion > s.applied || m.Incarnation == 0 && (m.State != topology.Down || s.ShardCount(m.Number) > 0):
 			return fmt.Errorf("member %d: it has no process, or the change of its copies is to come", m.Number)
 		case m.livenessEpoch > s.epoch || len(m.pastIncarnations) > maxPastIncarnations || slices.Contains(m.pastIncarnations, m.Incarnation):
 			return fmt.Errorf("member %d: its incarnation or state makes no sense", m.Number)
@@ -67,7 +67,7 @@ func (s *State) checkReplicas() error {
 	for i := range s.members {
 		m, ended := &s.members[i], false
 		for at, c := range m.InSync {
-			if c == (directory.Replica{}) {
+			if c == (topology.Replica{}) {
 				ended = true
 				continue
 			}

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // The times of the controller, in milliseconds of the leader's monotonic clock.
@@ -129,9 +129,9 @@ type Controller struct {
 
 // standing is the part of the state that must not change for settleTime.
 type memberState struct {
-	number      directory.MemberNumber
+	number      topology.MemberNumber
 	incarnation uint64
-	state       directory.State
+	state       topology.State
 	zone        string
 }
 
@@ -175,7 +175,7 @@ func (c *Controller) observe(s *State, v View) {
 	for i := range s.members {
 		m := &s.members[i]
 		members[i] = memberState{m.Number, m.Incarnation, m.State, m.Zone}
-		down[m.RaftID] = m.State == directory.Down
+		down[m.RaftID] = m.State == topology.Down
 	}
 	if !slices.Equal(members, c.members) {
 		c.members, c.membersChangedAt = members, v.Now
@@ -213,7 +213,7 @@ func (c *Controller) recentlyIssued(a Action, now int64) bool {
 
 // alive tells whether a member is up in the catalog and for gossip.
 func (v *View) alive(m *Member) bool {
-	return m != nil && m.State != directory.Down && v.aliveInGossip(m)
+	return m != nil && m.State != topology.Down && v.aliveInGossip(m)
 }
 
 // seen tells whether gossip sees a member as alive.
@@ -224,7 +224,7 @@ func (v *View) aliveInGossip(m *Member) bool { return v.Alive == nil || v.Alive(
 func (c *Controller) removeDrainedMembers(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
-		if !m.Leaving || m.State != directory.Down || s.ShardCount(m.Number) > 0 {
+		if !m.Leaving || m.State != topology.Down || s.ShardCount(m.Number) > 0 {
 			continue
 		}
 		if p := v.Raft.peer(m.RaftID); p == nil || !p.Voter {

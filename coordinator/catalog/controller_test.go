@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // decided returns the actions in words, identities by their letters.
@@ -292,7 +292,7 @@ func TestLoads(t *testing.T) {
 	if p := s.Assignment(0); p.LostKeys != 5 || l.Keys(s, 1) != nil {
 		t.Errorf("%+v %v", p, l.Keys(s, 1))
 	}
-	if s.ByNumber(1).State != directory.Up {
+	if s.ByNumber(1).State != topology.Up {
 		t.Error("who joins is up")
 	}
 	if fmt.Sprint(l.Keys(s, 2)) != "[{1 6}]" {

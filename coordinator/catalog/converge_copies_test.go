@@ -4,20 +4,20 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
 // partners are those who get a process's log, and what it has of others' logs. Both end with the process.
 type partners struct {
-	theirs  map[directory.Replica]*partner
-	standby map[directory.IncarnationID]*standby
+	theirs  map[topology.Replica]*partner
+	standby map[topology.IncarnationID]*standby
 	asleep  int64 // until when it does nothing, and does not know of it
 	heard   int64 // its last heartbeat
 }
 
 func newPartners() partners {
-	return partners{theirs: map[directory.Replica]*partner{}, standby: map[directory.IncarnationID]*standby{}}
+	return partners{theirs: map[topology.Replica]*partner{}, standby: map[topology.IncarnationID]*standby{}}
 }
 
 // standby is what a process has of another one's log.
@@ -27,7 +27,7 @@ type standby struct {
 }
 
 // get returns the data of a shard as it was assigned.
-func (s *standby) get(shard int, at *directory.Assignment) int {
+func (s *standby) get(shard int, at *topology.Assignment) int {
 	if s == nil {
 		return -1
 	}
@@ -53,7 +53,7 @@ func (t *partner) there(now int64) bool {
 	return t.to.up && !t.to.gone && t.to.m.Incarnation == t.incarnation && now >= t.to.asleep
 }
 
-func (t *partner) standby(of directory.IncarnationID) *standby {
+func (t *partner) standby(of topology.IncarnationID) *standby {
 	s := t.to.partners.standby[of]
 	if s == nil {
 		s = &standby{data: map[int]int{}, arriving: map[uint64]int{}}
@@ -73,7 +73,7 @@ func (w *clusterWorld) stalled(p *process) bool {
 }
 
 // pass gives the data of a shard to the partners that follow it.
-func (w *clusterWorld) pass(p *process, of directory.IncarnationID, shard int, at *directory.Assignment, data int) {
+func (w *clusterWorld) pass(p *process, of topology.IncarnationID, shard int, at *topology.Assignment, data int) {
 	for _, t := range p.theirs {
 		if !t.there(w.now) {
 			continue
@@ -90,7 +90,7 @@ func (w *clusterWorld) pass(p *process, of directory.IncarnationID, shard int, a
 }
 
 // arrive gives the data of a move to the partners that get the log now.
-func (w *clusterWorld) arrive(p *process, of directory.IncarnationID, move uint64, data int) {
+func (w *clusterWorld) arrive(p *process, of topology.IncarnationID, move uint64, data int) {
 	for _, t := range p.theirs {
 		if t.there(w.now) {
 			t.standby(of).arriving[move] = data
@@ -99,7 +99,7 @@ func (w *clusterWorld) arrive(p *process, of directory.IncarnationID, move uint6
 }
 
 // share makes what holders have of shards that were just taken over a part of their copies of the heir.
-func (w *clusterWorld) share(before []directory.Assignment) {
+func (w *clusterWorld) share(before []topology.Assignment) {
 	for i, was := range before {
 		now := w.s.Assignment(i)
 		promoted := w.s.ByNumber(now.Primary)
@@ -116,21 +116,21 @@ func (w *clusterWorld) share(before []directory.Assignment) {
 
 // copy lets a process look after its partners, as its shell does.
 func (w *clusterWorld) copy(p *process, m *Member) {
-	var all []directory.Member
+	var all []topology.Member
 	for _, m := range w.s.Members() {
 		all = append(all, m.Member)
 	}
-	wanted, ready := map[directory.Replica]bool{}, true
+	wanted, ready := map[topology.Replica]bool{}, true
 	for _, n := range placement.Replicas(all, m.Number, w.s.ReplicationFactor()-1) {
 		other, to := w.s.ByNumber(n), w.of(n)
-		at := directory.Replica{Member: n, IncarnationID: other.IncarnationID}
+		at := topology.Replica{Member: n, IncarnationID: other.IncarnationID}
 		if wanted[at] = true; p.theirs[at] == nil && to != nil {
 			delete(to.partners.standby, m.IncarnationID) // from an earlier link
 			p.theirs[at] = &partner{to: to, incarnation: to.m.Incarnation, has: map[int]uint64{}}
 		}
 		ready = ready && m.HasInSyncReplica(&other.Member)
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b topology.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
 		t := p.theirs[at]
 		now := w.s.ByNumber(at.Member)
 		if now == nil || now.IncarnationID != at.IncarnationID {
@@ -154,7 +154,7 @@ func (w *clusterWorld) copy(p *process, m *Member) {
 
 // fill gives a partner the shards that it lacks, and tells the catalog.
 func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
-	var present, bare []directory.StoredShard
+	var present, bare []topology.StoredShard
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
 		if _, came := p.brought[now.MoveID]; came && now.MoveTarget == m.Number && !m.HasInSyncReplica(&to.Member) {
@@ -167,7 +167,7 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 		}
 		t.has[i] = now.Epoch
 		t.standby(m.IncarnationID).data[i] = w.written[i]
-		k := directory.StoredShard{Shard: i, Epoch: now.Epoch}
+		k := topology.StoredShard{Shard: i, Epoch: now.Epoch}
 		present = append(present, k)
 		everywhere := true // where the catalog has a copy; others may be about to be added
 		for _, at := range m.InSync {
@@ -232,7 +232,7 @@ func (w *clusterWorld) checkCopies() {
 
 // survivors tells of which shards there is a copy at a process that is there.
 func (w *clusterWorld) survivors() (all []bool) {
-	survives := map[directory.MemberNumber]bool{}
+	survives := map[topology.MemberNumber]bool{}
 	for i := range w.s.Members() {
 		m := &w.s.Members()[i]
 		promoted, _ := w.s.PromotionCandidate(m, func(m *Member) bool {

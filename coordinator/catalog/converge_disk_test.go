@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // storage is what a process of a clusterWorld has of shards. Their data is a number, which grows with each write.
@@ -19,7 +19,7 @@ type storage struct {
 }
 
 type onDisk struct {
-	directory.StoredShard
+	topology.StoredShard
 	data int
 }
 
@@ -35,12 +35,12 @@ func (p *process) join(now int64) *Entry {
 	p.m.DiskID = p.disk
 	join := NewJoin(p.m, nil, now)
 	for _, i := range slices.Sorted(maps.Keys(p.kept)) {
-		AddStoredShards(join, []directory.StoredShard{p.kept[i].StoredShard})
+		AddStoredShards(join, []topology.StoredShard{p.kept[i].StoredShard})
 	}
 	return join
 }
 
-func (p *process) keep(k directory.StoredShard, data int) {
+func (p *process) keep(k topology.StoredShard, data int) {
 	if p.disk != 0 {
 		p.kept[k.Shard] = onDisk{k, data}
 	}
@@ -49,7 +49,7 @@ func (p *process) keep(k directory.StoredShard, data int) {
 // serve opens the shards that a process has, and writes to them.
 func (w *clusterWorld) serve(p *process, m *Member) {
 	number := m.Number
-	if m.State == directory.Down {
+	if m.State == topology.Down {
 		return
 	}
 	for i := range w.s.Shards() {
@@ -82,7 +82,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 				w.t.Fatalf("shard %d opens at node %d with data %d, not %d: %+v, %+v", i, number, data, w.written[i], now, p.kept[i])
 			}
 			p.open[i] = now.Epoch
-			p.keep(directory.StoredShard{Shard: i, Epoch: now.Epoch}, data)
+			p.keep(topology.StoredShard{Shard: i, Epoch: now.Epoch}, data)
 			w.pass(p, m.IncarnationID, i, &now, data)
 		}
 		if w.stalled(p) {
@@ -93,7 +93,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		}
 		if now.MoveTarget == 0 || w.now < w.moves[now.MoveID] { // else it is sealed
 			w.written[i]++
-			p.keep(directory.StoredShard{Shard: i, Epoch: now.Epoch}, w.written[i])
+			p.keep(topology.StoredShard{Shard: i, Epoch: now.Epoch}, w.written[i])
 			w.pass(p, m.IncarnationID, i, &now, w.written[i])
 		}
 	}
@@ -114,12 +114,12 @@ func (w *clusterWorld) bring(shard int) bool {
 	}
 	w.arrive(to, w.s.ByNumber(now.MoveTarget).IncarnationID, now.MoveID, w.written[shard])
 	to.brought[now.MoveID] = w.written[shard]
-	to.keep(directory.StoredShard{Shard: shard, MoveID: now.MoveID}, w.written[shard])
+	to.keep(topology.StoredShard{Shard: shard, MoveID: now.MoveID}, w.written[shard])
 	return true
 }
 
 // of returns the process that the catalog has for a member, nil if it does not run.
-func (w *clusterWorld) of(n directory.MemberNumber) *process {
+func (w *clusterWorld) of(n topology.MemberNumber) *process {
 	m := w.s.ByNumber(n)
 	for _, p := range w.nodes {
 		if m != nil && p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.up && !p.gone {
@@ -129,7 +129,7 @@ func (w *clusterWorld) of(n directory.MemberNumber) *process {
 	return nil
 }
 
-func (w *clusterWorld) places() (all []directory.Assignment) {
+func (w *clusterWorld) places() (all []topology.Assignment) {
 	for i := range w.s.Shards() {
 		all = append(all, w.s.Assignment(i))
 	}
@@ -137,7 +137,7 @@ func (w *clusterWorld) places() (all []directory.Assignment) {
 }
 
 // checkLoss: a shard's data is lost only with a process that has it in memory only, or if it is given up.
-func (w *clusterWorld) checkLoss(before []directory.Assignment, safe []bool, e *Entry, r Result) {
+func (w *clusterWorld) checkLoss(before []topology.Assignment, safe []bool, e *Entry, r Result) {
 	join := e.GetJoin().GetMember()
 	if r.Refused == DataAbandoned {
 		for _, p := range w.nodes {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // exchange hands over what a process that rests has, and gives back what others have lent it, as partner.Partners does.
@@ -18,7 +18,7 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 	for i := range w.s.Shards() { // back to whom they belong
 		now := w.s.Assignment(i)
 		lender := w.s.ByNumber(now.PreferredPrimary)
-		if now.Primary == m.Number && lender != nil && lender.State == directory.Up {
+		if now.Primary == m.Number && lender != nil && lender.State == topology.Up {
 			if to := w.of(now.PreferredPrimary); to != nil && w.now >= to.asleep {
 				w.hand(p, m, to, []int{i}, false)
 			}
@@ -33,7 +33,7 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 			own = append(own, i)
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b directory.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
+	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b topology.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
 		t := p.theirs[at]
 		present := func(i int) bool { return t.has[i] == w.s.Assignment(i).Epoch }
 		if to := w.s.ByNumber(at.Member); to != nil && m.HasInSyncReplica(&to.Member) && t.there(w.now) && !t.leaves && !slices.ContainsFunc(own, func(i int) bool { return !present(i) }) && len(own) > 0 {
@@ -45,14 +45,14 @@ func (w *clusterWorld) exchange(p *process, m *Member) {
 
 // hand makes a process the owner of shards, of which it is given a copy if it has none.
 func (w *clusterWorld) hand(p *process, m *Member, to *process, shards []int, temporary bool) {
-	var stored []directory.StoredShard
+	var stored []topology.StoredShard
 	other := w.s.ByID(to.m.ID)
 	for _, i := range shards {
 		now := w.s.Assignment(i)
 		if p.open[i] != now.Epoch || p.handing != nil && p.handing != to {
 			return
 		}
-		stored = append(stored, directory.StoredShard{Shard: i, Epoch: now.Epoch})
+		stored = append(stored, topology.StoredShard{Shard: i, Epoch: now.Epoch})
 	}
 	if other == nil || other.Incarnation != to.m.Incarnation {
 		return

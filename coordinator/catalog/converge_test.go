@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // clusterWorld is a whole cluster around one catalog: processes that start, crash, come
@@ -76,7 +76,7 @@ func (w *clusterWorld) start() {
 }
 
 func (w *clusterWorld) apply(e *Entry) {
-	var before []directory.Assignment
+	var before []topology.Assignment
 	var safe []bool
 	if w.s.Shards() > 0 {
 		before, safe = w.places(), w.survivors()
@@ -299,7 +299,7 @@ func (w *clusterWorld) checkQuorum(a ConfChange) {
 			continue
 		}
 		voters++
-		if m := w.s.ByRaftID(p.ID); m != nil && m.State != directory.Down {
+		if m := w.s.ByRaftID(p.ID); m != nil && m.State != topology.Down {
 			live++
 		}
 	}
@@ -325,11 +325,11 @@ func (w *clusterWorld) finish() {
 }
 
 func (w *clusterWorld) checkMoves() {
-	total, pairs := 0, map[[2]directory.MemberNumber]bool{}
+	total, pairs := 0, map[[2]topology.MemberNumber]bool{}
 	for i := range w.s.Shards() {
 		if p := w.s.Assignment(i); p.MoveTarget != 0 {
 			total++
-			pair := [2]directory.MemberNumber{p.Primary, p.MoveTarget}
+			pair := [2]topology.MemberNumber{p.Primary, p.MoveTarget}
 			if pairs[pair] {
 				w.t.Fatalf("two moves from %d to %d", p.Primary, p.MoveTarget)
 			}
@@ -449,7 +449,7 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 	}
 	for i := range members {
 		m := &members[i]
-		if m.State != directory.Up || w.node(m.RaftID) == nil {
+		if m.State != topology.Up || w.node(m.RaftID) == nil {
 			t.Errorf("seed %d: member %d is %v", seed, m.Number, m.State)
 		}
 		if m.Witness { // which has no shards or copies, as check sees to

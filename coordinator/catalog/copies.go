@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -25,7 +25,7 @@ func (p IncarnationRef) encode() *troupev1.CatalogProcess {
 // NewCopyAdd says that the process by has all of the log of m's process, and the data of these shards under their present
 // epochs. m's process must wait for it from before the entry is proposed. The entry has no effect once the copies have
 // changed that m has here.
-func NewReplicaAdd(m *Member, replica IncarnationRef, shards []directory.StoredShard) *Entry {
+func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_CopyAdd{CopyAdd: &troupev1.CatalogCopyAdd{
 		Owner: m.incarnationRef().encode(), Copy: replica.encode(), Copied: m.inSyncVersion, Shards: encodeStoredShards(shards),
 	}}}
@@ -42,7 +42,7 @@ func NewReplicaDrop(m *Member, replica IncarnationRef, isolated bool) *Entry {
 
 // NewCovered says that all copies of the log of m's process have the data of these shards, under their present epochs. It has
 // no effect once the copies have changed that m has here.
-func NewMarkReplicated(m *Member, shards []directory.StoredShard) *Entry {
+func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Covered{Covered: &troupev1.CatalogCovered{
 		Owner: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), Copied: m.inSyncVersion,
 	}}}
@@ -62,9 +62,9 @@ func (s *State) ReplicationFactor() int {
 	text, _ := s.Setting("copies")
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return directory.DefaultReplicationFactor
+		return topology.DefaultReplicationFactor
 	}
-	return min(max(n, 1), directory.MaxReplicationFactor)
+	return min(max(n, 1), topology.MaxReplicationFactor)
 }
 
 // Heir returns the member that can take over from m's process, as it has a copy of that one's log which is in sync; nil:
@@ -74,7 +74,7 @@ func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chos
 	var best []int
 	for _, c := range m.InSync {
 		replica := s.ByNumber(c.Member)
-		if replica == nil || replica.IncarnationID != c.IncarnationID || replica.State == directory.Down || eligible != nil && !eligible(replica) {
+		if replica == nil || replica.IncarnationID != c.IncarnationID || replica.State == topology.Down || eligible != nil && !eligible(replica) {
 			continue
 		}
 		if cost := s.promotionCost(m, replica); chosen == nil || slices.Compare(cost, best) < 0 {
@@ -91,13 +91,13 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
 		return refuse(refused)
 	}
 	replica, refused := s.lookupRef(e.GetCopy())
-	free := slices.Index(primary.InSync[:], directory.Replica{})
+	free := slices.Index(primary.InSync[:], topology.Replica{})
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
 	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case primary == replica || replica.State == directory.Down || replica.Witness:
+	case primary == replica || replica.State == topology.Down || replica.Witness:
 		return refuse(IneligibleTarget)
 	case primary.HasInSyncReplica(&replica.Member):
 		return Result{Changed: s.addSurvivingReplica(primary, replica.IncarnationID, s.currentShards(primary, e.GetShards()))}
@@ -113,7 +113,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
 	for i := range present {
 		s.shards[i].UnderReplicated = s.shards[i].UnderReplicated && free > 0 // else this is the only copy
 	}
-	primary.InSync[free] = directory.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
+	primary.InSync[free] = topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID}
 	primary.inSyncVersion, primary.Stale = s.applied, without(primary.Stale, replica.Number)
 	s.releaseStale(primary)
 	s.addSurvivingReplica(primary, replica.IncarnationID, present)
@@ -150,7 +150,7 @@ func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
 		switch {
 		case !e.GetRetained():
 		case wasInSync:
-			primary.addStale(directory.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID})
+			primary.addStale(topology.Replica{Member: replica.Number, IncarnationID: replica.IncarnationID})
 		default: // A repeated entry, or a failed attempt to rejoin the set, leaves a stale replica as it was.
 			primary.Stale = keptStale
 		}
@@ -165,11 +165,11 @@ func (m *Member) hasReplicas() bool { return m.InSync[0].Member != 0 }
 
 // copyCount returns how many copies the log of m's process has.
 func (m *Member) inSyncCount() int {
-	return slices.Index(append(m.InSync[:], directory.Replica{}), directory.Replica{})
+	return slices.Index(append(m.InSync[:], topology.Replica{}), topology.Replica{})
 }
 
 // dropCopies removes the copy that a member has.
-func (m *Member) dropReplicaOn(member directory.MemberNumber) {
+func (m *Member) dropReplicaOn(member topology.MemberNumber) {
 	if m.DiskReplica == member {
 		m.DiskReplica = 0
 	}
@@ -206,15 +206,15 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 	}
 	stale := !failed.HasInSyncReplica(&promoted.Member) && failed.DiskReplica != promoted.Number
 	switch {
-	case failed.State != directory.Down && !e.GetEnded():
+	case failed.State != topology.Down && !e.GetEnded():
 		return refuse(NotDown)
-	case promoted.State == directory.Down || s.mayHaveStopped(promoted) || stale && !(e.GetStale() && failed.HasStaleReplica(&promoted.Member)):
+	case promoted.State == topology.Down || s.mayHaveStopped(promoted) || stale && !(e.GetStale() && failed.HasStaleReplica(&promoted.Member)):
 		return refuse(IneligibleTarget)
 	}
-	loss := directory.Loss{Kind: directory.LossEmptied, At: e.GetAt(), Node: failed.Name}
+	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
 	if owned := s.ShardCount(failed.Number); owned > 0 {
-		s.recordFailover(directory.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(), UnresponsiveMillis: e.GetSilent(), Shards: owned})
+		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(), UnresponsiveMillis: e.GetSilent(), Shards: owned})
 	}
 	for i := range s.shards {
 		p := &s.shards[i]
@@ -231,7 +231,7 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 		switch p.PromotedFrom = failed.IncarnationID; {
 		case stale:
 			p.SurvivingReplicas, p.StaleEpoch, p.LostAt, p.LostKeys = incarnationSet{}, p.Epoch, e.GetAt(), 0
-			loss.Kind, loss.Shards = directory.LossStaleReplica, loss.Shards+1
+			loss.Kind, loss.Shards = topology.LossStaleReplica, loss.Shards+1
 		case p.ReplicatedOn(promoted.IncarnationID):
 			p.SurvivingReplicas = s.survivingReplicas(p, failed, promoted)
 		default:
@@ -288,7 +288,7 @@ func (s *State) Prerequisite(e *Entry, v View) *Entry {
 		return v.failoverEntry(s, m, promoted, ended)
 	case s.mayHaveLostLogTail(m, join) && s.allDataNodesDown():
 		return s.newTruncate()
-	case ended && m.State != directory.Down && cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
+	case ended && m.State != topology.Down && cmp.Or(s.candidateBeforeJoin(m, join, nil), s.staleCandidateBeforeJoin(m, join, nil)) != nil:
 		// If all processes have ended, each member would wait for the process that another one had.
 		return NewDown(m, s.term, v.Loads.Keys(s, m.Number), v.At)
 	}
@@ -301,7 +301,7 @@ func (s *State) retireIncarnation(m *Member) {
 		m.pastIncarnations = append(slices.Clone(m.pastIncarnations), m.Incarnation)
 		m.pastIncarnations = m.pastIncarnations[max(0, len(m.pastIncarnations)-maxPastIncarnations):]
 	}
-	m.InSync, m.inSyncVersion = [len(m.InSync)]directory.Replica{}, s.applied
+	m.InSync, m.inSyncVersion = [len(m.InSync)]topology.Replica{}, s.applied
 	m.DiskReplica, m.TruncateAt, m.Stale = 0, 0, replicaSet{}
 	s.dropReplicasOn(m.Number)
 }

@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
@@ -48,11 +48,11 @@ func NewJoin(m Member, keys []KeyCount, at int64, settings ...string) *Entry {
 }
 
 // Keep adds to a NewJoin the data that the member's disk has, at most one of each shard.
-func AddStoredShards(join *Entry, stored []directory.StoredShard) {
+func AddStoredShards(join *Entry, stored []topology.StoredShard) {
 	join.GetJoin().Kept = append(join.GetJoin().Kept, encodeStoredShards(stored)...)
 }
 
-func encodeStoredShards(stored []directory.StoredShard) (e []*troupev1.CatalogKept) {
+func encodeStoredShards(stored []topology.StoredShard) (e []*troupev1.CatalogKept) {
 	for _, k := range stored {
 		e = append(e, &troupev1.CatalogKept{Shard: uint32(k.Shard), Epoch: k.Epoch, Move: k.MoveID})
 	}
@@ -95,7 +95,7 @@ func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) 
 	switch {
 	case m == nil:
 		return nil, UnknownMember
-	case m.State != directory.Down:
+	case m.State != topology.Down:
 		return nil, NotDown
 	}
 	shards, members := make([]placement.Shard, len(s.shards)), s.placementMembers()
@@ -131,7 +131,7 @@ func (s *State) placementMembers() []placement.Member {
 		m := &s.members[i]
 		p := placement.Member{Number: m.Number, Zone: m.Zone, State: m.State}
 		if m.Restarting { // it hands its shards over by itself
-			p.State = directory.Down
+			p.State = topology.Down
 		}
 		if !m.Witness {
 			members = append(members, p)

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // heirWithin is how old the last heartbeat of a process may be that is to take over from another one: of two that have
@@ -60,7 +60,7 @@ func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
 func failoverActions(s *State, v View) (actions []Action) {
 	for i := range s.members {
 		m := &s.members[i]
-		if m.State != directory.Down || m.Incarnation == 0 {
+		if m.State != topology.Down || m.Incarnation == 0 {
 			continue
 		}
 		if promoted, complete := s.PromotionCandidate(m, v.promotionFilter(s, m)); promoted != nil && complete {
@@ -76,7 +76,7 @@ func failoverActions(s *State, v View) (actions []Action) {
 func (s *State) ShouldFailOverIsolated(m *Member, v View) bool {
 	others := 0
 	for i := range s.members {
-		if o := &s.members[i]; o != m && o.State != directory.Down && v.responsive(o) {
+		if o := &s.members[i]; o != m && o.State != topology.Down && v.responsive(o) {
 			others++
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // copied makes the logs of members have copies: "ab ac bc" are those of a's at b and c, and b's at c.
@@ -12,9 +12,9 @@ func copied(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 	t.Helper()
 	for pair := range strings.FieldsSeq(pairs) {
 		primary := s.ByID(id(pair[:1]))
-		var present []directory.StoredShard
+		var present []topology.StoredShard
 		for i := range s.Shards() {
-			present = append(present, directory.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
+			present = append(present, topology.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
 		if err := apply(NewReplicaAdd(primary, s.ByID(id(pair[1:])).incarnationRef(), present)).Err(); err != nil {
 			t.Fatal(pair, err)
@@ -87,7 +87,7 @@ func TestHeirEndsFirst(t *testing.T) {
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	late := failoverActions(s, View{})[0].(Propose).Entry
-	if err := apply(NewSwitchover(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(), []directory.StoredShard{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
+	if err := apply(NewSwitchover(s.ByID(id("b")), s.ByID(id("c")).incarnationRef(), []topology.StoredShard{{Shard: 1, Epoch: 1}}, true)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if r := apply(late); r.Refused != IneligibleTarget {
@@ -141,7 +141,7 @@ func TestSick(t *testing.T) {
 // TestWantedCopies: the setting is clamped to the supported range.
 func TestWantedCopies(t *testing.T) {
 	s, apply := founded(t, 1, "a")
-	for value, want := range map[string]int{"": directory.DefaultReplicationFactor, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
+	for value, want := range map[string]int{"": topology.DefaultReplicationFactor, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
 		apply(NewSettings("copies", value))
 		if got := s.ReplicationFactor(); got != want {
 			t.Errorf("%q: %d copies", value, got)
@@ -159,7 +159,7 @@ func TestBareUntilCovered(t *testing.T) {
 	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) || !a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
 		t.Fatalf("c and d are to be holders: %+v", a)
 	}
-	apply(NewMarkReplicated(s.ByID(id("b")), []directory.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
+	apply(NewMarkReplicated(s.ByID(id("b")), []topology.StoredShard{{Shard: 0, Epoch: s.Assignment(0).Epoch}}))
 	if a := s.Assignment(0); a.UnderReplicated || a.SurvivingReplicas != (incarnationSet{}) {
 		t.Errorf("all have it: %+v", a)
 	}
@@ -168,18 +168,18 @@ func TestBareUntilCovered(t *testing.T) {
 // TestHandedFirst: shards are handed over to a process that has died, while its next one asks to join. That must look for them on its disk, before
 // they begin empty, or an heir takes over that lacks them.
 func TestHandedFirst(t *testing.T) {
-	for _, found := range []directory.StoredShard{{Epoch: 2}, {}} {
+	for _, found := range []topology.StoredShard{{Epoch: 2}, {}} {
 		s, apply := founded(t, 1, "a", "b", "c")
 		copied(t, s, apply, "ab bc")
 		a, b := s.ByID(id("a")), s.ByID(id("b"))
 		join := NewJoin(someone("b", 2, 'b'), nil, 1)
 		join.GetJoin().Ended = 1
-		RestartInfo{ReplicaLogs: []directory.IncarnationID{a.IncarnationID}}.AddTo(join)
-		apply(NewSwitchover(a, b.incarnationRef(), []directory.StoredShard{{Epoch: 1}}, false))
+		RestartInfo{ReplicaLogs: []topology.IncarnationID{a.IncarnationID}}.AddTo(join)
+		apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, false))
 		if first, r := s.Prerequisite(join, View{}), apply(join); first != nil || r.Refused != UnclaimedShards {
 			t.Fatalf("first %v, then %+v", first, r)
 		}
-		AddStoredShards(join, []directory.StoredShard{found})
+		AddStoredShards(join, []topology.StoredShard{found})
 		if r := apply(join); r.Refused == UnclaimedShards || found.Epoch != 0 && (r.Refused != Accepted || s.Assignment(0).LostAt != 0) {
 			t.Errorf("with %+v: %+v, %+v", found, r, s.Assignment(0))
 		}

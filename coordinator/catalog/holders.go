@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
 // With three copies or more, a process may have the logs of both a dead owner and its heir. It has the shards that were taken over
 // without being given them again, so it can take over from the heir in turn. It is their holder while other copies are filled.
 
-type incarnationSet = [directory.MaxReplicationFactor - 1]directory.IncarnationID
+type incarnationSet = [topology.MaxReplicationFactor - 1]topology.IncarnationID
 
 // shared returns the holders of a shard that heir takes over.
 func (s *State) survivingReplicas(p *shard, failed, promoted *Member) (all incarnationSet) {
@@ -24,7 +24,7 @@ func (s *State) survivingReplicas(p *shard, failed, promoted *Member) (all incar
 }
 
 // hold notes that a copy of the owner's log has these shards, and tells whether that is news.
-func (s *State) addSurvivingReplica(primary *Member, replica directory.IncarnationID, present map[int]bool) (added bool) {
+func (s *State) addSurvivingReplica(primary *Member, replica topology.IncarnationID, present map[int]bool) (added bool) {
 	for i := range present { // the order has no effect
 		p := &s.shards[i]
 		if free := slices.Index(p.SurvivingReplicas[:], 0); !p.ReplicatedOn(replica) && free >= 0 {
@@ -42,7 +42,7 @@ func (s *State) pruneSurvivingReplicas() {
 	for i := range s.shards {
 		p := &s.shards[i]
 		for at, replica := range p.SurvivingReplicas {
-			is := func(c directory.Replica) bool { return c.IncarnationID == replica }
+			is := func(c topology.Replica) bool { return c.IncarnationID == replica }
 			if replica != 0 && (!p.UnderReplicated || !slices.ContainsFunc(s.ByNumber(p.Primary).InSync[:], is)) {
 				p.SurvivingReplicas[at] = 0
 			}
@@ -88,8 +88,8 @@ func (s *State) ringDistance(m, replica *Member) int {
 }
 
 // listed returns the members as a directory has them.
-func (s *State) topologyMembers() []directory.Member {
-	members := make([]directory.Member, len(s.members))
+func (s *State) topologyMembers() []topology.Member {
+	members := make([]topology.Member, len(s.members))
 	for i := range s.members {
 		members[i] = s.members[i].Member
 	}
@@ -100,7 +100,7 @@ func (s *State) topologyMembers() []directory.Member {
 // that a stale replica.
 func (s *State) lastResortCandidate(m *Member, eligible func(*Member) bool) *Member {
 	chosen := s.stableCandidate(m, eligible)
-	if replica := s.ByNumber(m.DiskReplica); chosen == nil && replica != nil && replica.State != directory.Down {
+	if replica := s.ByNumber(m.DiskReplica); chosen == nil && replica != nil && replica.State != topology.Down {
 		return replica
 	}
 	return cmp.Or(chosen, s.staleCandidate(m, nil))

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 func TestLease(t *testing.T) {
@@ -260,7 +260,7 @@ func (w *leaseWorld) step() {
 		switch m := w.s.ByID(n.member); {
 		case m.Incarnation != n.process:
 			w.t.Fatalf("at %d process %d of %s serves, and process %d has its place", w.now, n.process, n.member[:1], m.Incarnation)
-		case m.State == directory.Down:
+		case m.State == topology.Down:
 			w.t.Fatalf("at %d %s is down and serves", w.now, n.member[:1])
 		case n.applied < m.livenessEpoch:
 			w.t.Fatalf("at %d %s serves and does not know that it was down", w.now, n.member[:1])
@@ -342,7 +342,7 @@ func TestNobodyIsDownAndServes(t *testing.T) {
 		for w.now < 40_000 {
 			w.step()
 			for _, n := range w.nodes {
-				if s.ByID(n.member).State == directory.Down {
+				if s.ByID(n.member).State == topology.Down {
 					downs++
 				}
 			}
@@ -355,7 +355,7 @@ func TestNobodyIsDownAndServes(t *testing.T) {
 			w.step()
 		}
 		for _, n := range w.nodes[:3] {
-			if s.ByID(n.member).State != directory.Up || !n.lease.Valid(n.clock(w.now)) {
+			if s.ByID(n.member).State != topology.Up || !n.lease.Valid(n.clock(w.now)) {
 				t.Errorf("seed %d: %s is %v, its lease is valid: %v", seed, n.member[:1], s.ByID(n.member).State, n.lease.Valid(n.clock(w.now)))
 			}
 		}

@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -19,7 +19,7 @@ func (s *State) applyLeaving(e *troupev1.CatalogLeaving) Result {
 		return refuse(NoEligibleMember)
 	}
 	m.Leaving = true
-	m.setState(m.State == directory.Down, e.GetAt(), s.epoch+1)
+	m.setState(m.State == topology.Down, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
@@ -32,7 +32,7 @@ func (s *State) applyStay(e *troupev1.CatalogStay) Result {
 		return unchanged()
 	}
 	m.Leaving = false
-	m.setState(m.State == directory.Down, e.GetAt(), s.epoch+1)
+	m.setState(m.State == topology.Down, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
@@ -75,10 +75,10 @@ func (s *State) applyRemove(e *troupev1.CatalogForget) Result {
 	switch {
 	case m == nil:
 		return refuse(UnknownMember)
-	case m.State != directory.Down:
+	case m.State != topology.Down:
 		return refuse(NotDown)
 	}
-	primaries := make([]directory.MemberNumber, len(s.shards))
+	primaries := make([]topology.MemberNumber, len(s.shards))
 	for _, o := range e.GetOwners() {
 		to := s.ByID(string(o.GetTo()))
 		if int(o.GetShard()) >= len(primaries) || to == nil || !to.AcceptsShards() {

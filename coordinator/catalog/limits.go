@@ -1,6 +1,6 @@
 package catalog
 
-import "github.com/troupedb/troupe/actors/directory"
+import "github.com/troupedb/troupe/actors/topology"
 
 // Limits of the catalog. All of it is in the memory of every node, and in one snapshot, which is a message of 3.6
 // MiB at most. Of these, the largest number of members with the longest names takes 1 MiB.
@@ -8,7 +8,7 @@ const (
 	// MaxShards keeps directories small, and shards large enough to be worth a move.
 	MaxShards = 1024
 	// MaxMembers is how many members ten bits can number.
-	MaxMembers = directory.MaxMembers
+	MaxMembers = topology.MaxMembers
 	// MaxText bounds names of members, zones and the cluster.
 	MaxText = 64
 	// MaxCommands bounds the set of commands that a member knows, in bytes: a bit for each
@@ -37,7 +37,7 @@ const (
 	MaxSnapshot = 3712 << 10
 	// MaxFormer is how many processes are remembered that have ended, and whose data their members have kept:
 	// enough for months, few beside the numbers for processes, which are used again.
-	MaxPreviousIncarnations = directory.MaxIncarnationID / 16
+	MaxPreviousIncarnations = topology.MaxIncarnationID / 16
 	// keptTakeovers is how many takeovers people are told of.
 	maxFailoverHistory = 8
 	// pastIncarnations is how many former incarnations of a member are remembered, so that a late copy of an

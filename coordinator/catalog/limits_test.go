@@ -7,44 +7,44 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/shard/replica"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 // TestTheFullestCatalogFits: what a replica can be given and can send is enough for
 // all that the catalog may come to hold.
 func TestTheFullestCatalogFits(t *testing.T) {
-	if MaxEntry > replica.MaxProposal || MaxSnapshot > replica.MaxSnapshot {
+	if MaxEntry > consensus.MaxProposal || MaxSnapshot > consensus.MaxSnapshot {
 		t.Fatalf("entries of %d, snapshots of %d, where a replica takes %d and %d",
-			MaxEntry, MaxSnapshot, replica.MaxProposal, replica.MaxSnapshot)
+			MaxEntry, MaxSnapshot, consensus.MaxProposal, consensus.MaxSnapshot)
 	}
 	long := func(n int) string { return strings.Repeat("x", n) }
 	s := &State{
 		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40), clusterName: long(MaxText),
 		sharedConfig: sharedConfig{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64, flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
 	}
-	copies := [directory.MaxReplicationFactor - 1]directory.Replica{}
+	copies := [topology.MaxReplicationFactor - 1]topology.Replica{}
 	for i := range copies {
-		copies[i] = directory.Replica{Member: MaxMembers, IncarnationID: directory.MaxIncarnationID}
+		copies[i] = topology.Replica{Member: MaxMembers, IncarnationID: topology.MaxIncarnationID}
 	}
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
 			RaftID: math.MaxUint64, Leaving: true, livenessEpoch: math.MaxUint64, inSyncVersion: math.MaxUint64,
 			pastIncarnations: slices.Repeat([]uint64{math.MaxUint64}, maxPastIncarnations),
-			Member: directory.Member{
-				Number: directory.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText), Host: long(MaxHost),
+			Member: topology.Member{
+				Number: topology.MemberNumber(n + 1), ID: long(40), Name: long(MaxText), Zone: long(MaxText), Host: long(MaxHost),
 				ClientPort: 65535, GossipPort: 65535, ActorPort: 65535, PeerPort: 65535, Incarnation: math.MaxUint64,
-				Endpoints: directory.Endpoints{ClusterModePort: 65535, Announced: directory.Announced{
+				Endpoints: topology.Endpoints{ClusterModePort: 65535, Announced: topology.Announced{
 					IP: long(MaxText), Hostname: long(MaxHost), ClientPort: 65535, ClusterModePort: 65535, TLSPort: 65535,
 				}},
-				Status: directory.Status{State: directory.Down, Since: math.MaxInt64}, InSync: copies,
+				Status: topology.Status{State: topology.Down, Since: math.MaxInt64}, InSync: copies,
 			},
 		})
 	}
 	for range MaxShards {
-		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: directory.Assignment{
+		s.shards = append(s.shards, shard{keys: math.MaxInt64, Assignment: topology.Assignment{
 			Primary: MaxMembers, Epoch: math.MaxUint64, MoveTarget: MaxMembers, MoveID: math.MaxUint64,
-			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64, PromotedFrom: directory.MaxIncarnationID, UnderReplicated: true,
+			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64, PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true,
 		}})
 	}
 	bare := len(s.Snapshot())

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // LoadUnit is how many bytes of memory are a load of one.
@@ -26,9 +26,9 @@ type Loads struct{ shards []loadReport }
 
 type loadReport struct {
 	ShardLoad
-	reporter    directory.MemberNumber // 0: nobody
+	reporter    topology.MemberNumber // 0: nobody
 	incarnation uint64
-	assignment  directory.Assignment // the shard's, at that time
+	assignment  topology.Assignment // the shard's, at that time
 }
 
 // Report takes a member's report of its shards. It ignores shards that the member does not own, and reports of another
@@ -82,7 +82,7 @@ func (l *Loads) fits(s *State, shard int, to *Member) bool {
 
 // Keys returns how many keys the member's shards have, as far as its present incarnation has reported that. For
 // a shard that has moved to it, and that it has not reported yet, the last owner's report counts.
-func (l *Loads) Keys(s *State, n directory.MemberNumber) (keys []KeyCount) {
+func (l *Loads) Keys(s *State, n topology.MemberNumber) (keys []KeyCount) {
 	m := s.ByNumber(n)
 	if l == nil || m == nil {
 		return nil

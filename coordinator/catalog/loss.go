@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -12,12 +12,12 @@ const maxLosses = 32
 
 // lossLog holds the losses of data that no operator has acknowledged yet.
 type lossLog struct {
-	losses   []directory.Loss // Oldest first. Directories share the slice, so it is replaced and never modified.
-	lastLoss uint64           // The ID of the latest loss, acknowledged or not.
+	losses   []topology.Loss // Oldest first. Directories share the slice, so it is replaced and never modified.
+	lastLoss uint64          // The ID of the latest loss, acknowledged or not.
 }
 
 // recordLoss adds a loss, unless it affects no shard.
-func (l *lossLog) recordLoss(loss directory.Loss) {
+func (l *lossLog) recordLoss(loss topology.Loss) {
 	if loss.Shards == 0 {
 		return
 	}
@@ -38,7 +38,7 @@ func (l *lossLog) applyAcknowledgeLoss(e *troupev1.CatalogAcknowledgeLoss) Resul
 	if e.GetThrough() > l.lastLoss {
 		return refuse(UnknownLoss)
 	}
-	var remaining []directory.Loss
+	var remaining []topology.Loss
 	for _, loss := range l.losses {
 		if loss.ID > e.GetThrough() {
 			remaining = append(remaining, loss)
@@ -65,12 +65,12 @@ func (l *lossLog) encodeLosses(e *troupev1.CatalogSnapshot) {
 func (l *lossLog) restoreLosses(e *troupev1.CatalogSnapshot) bool {
 	l.lastLoss = e.GetLastLoss()
 	for _, v := range e.GetLosses() {
-		if v.GetId() > l.lastLoss || v.GetKind() >= uint32(directory.LossKinds) || v.GetShards() > MaxShards ||
+		if v.GetId() > l.lastLoss || v.GetKind() >= uint32(topology.LossKinds) || v.GetShards() > MaxShards ||
 			len(v.GetNode()) > MaxText || len(l.losses) == maxLosses {
 			return false
 		}
-		l.losses = append(l.losses, directory.Loss{
-			ID: v.GetId(), Kind: directory.LossKind(v.GetKind()), At: v.GetAt(), Node: string(v.GetNode()),
+		l.losses = append(l.losses, topology.Loss{
+			ID: v.GetId(), Kind: topology.LossKind(v.GetKind()), At: v.GetAt(), Node: string(v.GetNode()),
 			Shards: int(v.GetShards()), Keys: v.GetKeys(),
 		})
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // dropRetained removes b from the in-sync set of a, while b keeps its data.
@@ -37,7 +37,7 @@ func TestStaleReplicaPromotion(t *testing.T) {
 	if a := s.Assignment(0); apply(join).Refused != Accepted || a.Primary != 2 || !a.FromStaleReplica() || len(s.previous) > 0 {
 		t.Fatalf("%+v, former processes %v", a, s.previous)
 	}
-	want := []directory.Loss{{ID: 1, Kind: directory.LossStaleReplica, Node: s.ByID(id("a")).Name, Shards: 2}}
+	want := []topology.Loss{{ID: 1, Kind: topology.LossStaleReplica, Node: s.ByID(id("a")).Name, Shards: 2}}
 	if err := restored.Restore(s.Snapshot()); err != nil || !slices.Equal(restored.losses, want) {
 		t.Errorf("losses %+v, %v", restored.losses, err)
 	}

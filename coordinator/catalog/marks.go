@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // After a loss of power each log ends somewhere else, so a transaction may be in one and not in another. The catalog has the last
-// mark that all disks have (see coordinator/marks). If all members are down and one of them has lost its power, all logs are cut off there.
+// mark that all disks have (see coordinator/recovery). If all members are down and one of them has lost its power, all logs are cut off there.
 
 // Mark is one moment in the logs of all processes.
 type RecoveryPoint struct {
@@ -20,13 +20,13 @@ type RecoveryPoint struct {
 
 // Position is where a mark is in the log of a process.
 type LogPosition struct {
-	IncarnationID directory.IncarnationID
+	IncarnationID topology.IncarnationID
 	Position      uint64
 	BootID        uint64 // names the start of its machine, 0: not known
 }
 
 // Of returns where the mark is in a process's log; the zero value if it is not there.
-func (m *RecoveryPoint) PositionOf(p directory.IncarnationID) LogPosition {
+func (m *RecoveryPoint) PositionOf(p topology.IncarnationID) LogPosition {
 	if i := slices.IndexFunc(m.Positions, func(at LogPosition) bool { return at.IncarnationID == p }); i >= 0 {
 		return m.Positions[i]
 	}
@@ -62,10 +62,10 @@ func (m *RecoveryPoint) encode() *troupev1.CatalogMark {
 func decodeRecoveryPoint(e *troupev1.CatalogMark) (m RecoveryPoint, ok bool) {
 	m = RecoveryPoint{Number: e.GetNumber(), LayoutVersion: e.GetLayout()}
 	for _, p := range e.GetPositions() {
-		if p.GetProcess() > directory.MaxIncarnationID || len(m.Positions) >= MaxMembers {
+		if p.GetProcess() > topology.MaxIncarnationID || len(m.Positions) >= MaxMembers {
 			return m, false
 		}
-		m.Positions = append(m.Positions, LogPosition{directory.IncarnationID(p.GetProcess()), p.GetPosition(), p.GetBoot()})
+		m.Positions = append(m.Positions, LogPosition{topology.IncarnationID(p.GetProcess()), p.GetPosition(), p.GetBoot()})
 	}
 	return m, true
 }
@@ -86,10 +86,10 @@ func (s *State) applyRecoveryPoint(e *troupev1.CatalogMark) Result {
 
 // Restart is what a node with a disk knows of the end of its last process.
 type RestartInfo struct {
-	ReplicaLogs   []directory.IncarnationID // whose logs its disk has copies of
-	BootID        uint64                    // as in Position
-	CleanShutdown uint64                    // incarnation of the last process that made all of its log durable before it ended
-	TruncatedAt   uint64                    // where it has cut off its log, see RewindFirst
+	ReplicaLogs   []topology.IncarnationID // whose logs its disk has copies of
+	BootID        uint64                   // as in Position
+	CleanShutdown uint64                   // incarnation of the last process that made all of its log durable before it ended
+	TruncatedAt   uint64                   // where it has cut off its log, see RewindFirst
 }
 
 // AddTo adds r to a NewJoin.
@@ -110,14 +110,14 @@ func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
 
 // allDown tells whether no member is up that can have keys.
 func (s *State) allDataNodesDown() bool {
-	return s.find(func(m *Member) bool { return !m.Witness && m.State != directory.Down }) == nil
+	return s.find(func(m *Member) bool { return !m.Witness && m.State != topology.Down }) == nil
 }
 
 // Unheard tells whether a NewJoin must wait until the leader knows if the whole cluster has lost its power.
 func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 	m := s.ByID(string(e.GetJoin().GetMember().GetId()))
 	return m != nil && s.mayHaveLostLogTail(m, e.GetJoin()) &&
-		s.find(func(o *Member) bool { return o != m && !o.Witness && o.State != directory.Down && v.responsive(o) }) == nil
+		s.find(func(o *Member) bool { return o != m && !o.Witness && o.State != topology.Down && v.responsive(o) }) == nil
 }
 
 func (s *State) newTruncate() *Entry {
@@ -139,7 +139,7 @@ func (s *State) applyTruncate(e *troupev1.CatalogRewind) Result {
 
 func (s *State) rollBackToRecoveryPoint() {
 	last := s.LastRecoveryPoint()
-	loss := directory.Loss{Kind: directory.LossPowerFailure, Shards: len(s.shards)}
+	loss := topology.Loss{Kind: topology.LossPowerFailure, Shards: len(s.shards)}
 	for i := range s.members {
 		m := &s.members[i]
 		m.TruncateAt = cmp.Or(m.TruncateAt, last.PositionOf(m.IncarnationID).Position) // one that is still away since the last time is not in the mark
@@ -162,7 +162,7 @@ func (s *State) AfterRestart(id string, r RestartInfo) *State {
 }
 
 // stores tells whether the disk of a member that joins has a copy of a process's log.
-func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of directory.IncarnationID) bool {
+func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of topology.IncarnationID) bool {
 	return slices.Contains(e.GetStored(), uint32(of))
 }
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // TestHeirOfAnHeir: who has the logs of a dead member and of its heir takes over from both, and nobody else does.
@@ -87,7 +87,7 @@ func TestRewind(t *testing.T) {
 	if r := apply(NewUp(s.ByID(id("c")), 0, 2)); r.Refused != TruncationRequired || !s.Superseded(id("c"), 1) {
 		t.Errorf("a process that has stood still is back: %+v", r)
 	}
-	if err := apply(restart("b", RestartInfo{TruncatedAt: 200, ReplicaLogs: []directory.IncarnationID{1, 3}})).Err(); err != nil {
+	if err := apply(restart("b", RestartInfo{TruncatedAt: 200, ReplicaLogs: []topology.IncarnationID{1, 3}})).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 || len(failoverActions(s, View{})) > 0 {

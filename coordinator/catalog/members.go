@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -15,13 +15,13 @@ func isID(id string) bool {
 
 // newMember reads a member's description of itself; false: it is not valid.
 func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
-	m = Member{RaftID: e.GetRaftId(), Member: directory.Member{
+	m = Member{RaftID: e.GetRaftId(), Member: topology.Member{
 		ID: string(e.GetId()), Name: string(e.GetName()), Zone: string(e.GetZone()), Host: string(e.GetHost()),
 		ClientPort: int(e.GetClientPort()), GossipPort: int(e.GetGossipPort()),
 		ActorPort: int(e.GetActorPort()), PeerPort: int(e.GetStreamPort()),
-		Endpoints:   directory.Endpoints{ClusterModePort: int(e.GetSlotsPort()), ConsolePort: int(e.GetConsolePort())},
-		Incarnation: e.GetIncarnation(), Status: directory.Status{Since: at},
-		Capabilities: directory.Capabilities{Commands: string(e.GetCommands()), DiskID: e.GetDisk(), Witness: e.GetWitness()},
+		Endpoints:   topology.Endpoints{ClusterModePort: int(e.GetSlotsPort()), ConsolePort: int(e.GetConsolePort())},
+		Incarnation: e.GetIncarnation(), Status: topology.Status{Since: at},
+		Capabilities: topology.Capabilities{Commands: string(e.GetCommands()), DiskID: e.GetDisk(), Witness: e.GetWitness()},
 	}}
 	m.Announced, ok = decodeAnnounced(e.GetAnnounced())
 	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost && len(m.Commands) <= MaxCommands && m.RaftID != 0
@@ -33,14 +33,14 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 
 // enter sets the member's state from whether it is down and leaving. epoch is that after the present change.
 func (m *Member) setState(down bool, at int64, epoch uint64) {
-	state := directory.Up
+	state := topology.Up
 	if m.Leaving || m.Restarting {
-		state = directory.Leaving
+		state = topology.Leaving
 	}
 	if down {
-		state = directory.Down
+		state = topology.Down
 	}
-	if down != (m.State == directory.Down) {
+	if down != (m.State == topology.Down) {
 		m.livenessEpoch = epoch
 	}
 	if m.State != state {
@@ -76,22 +76,22 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 		return refuse(DataAbandoned)
 	}
 	at := 0 // the first gap: numbers start at 1
-	for at < len(s.members) && s.members[at].Number == directory.MemberNumber(at+1) {
+	for at < len(s.members) && s.members[at].Number == topology.MemberNumber(at+1) {
 		at++
 	}
 	if at >= MaxMembers {
 		return refuse(TooManyMembers)
 	}
-	m.Number, m.IncarnationID = directory.MemberNumber(at+1), s.nextIncarnationID()
+	m.Number, m.IncarnationID = topology.MemberNumber(at+1), s.nextIncarnationID()
 	s.members = slices.Insert(s.members, at, m)
 	return Result{Changed: true, Number: m.Number}
 }
 
 // nextProcess returns a number for a new process. It is the one that was not used for the longest time, as
 // sagas of a process that is gone may still be remembered.
-func (s *State) nextIncarnationID() directory.IncarnationID {
+func (s *State) nextIncarnationID() topology.IncarnationID {
 	for {
-		s.lastIncarnationID = s.lastIncarnationID%directory.MaxIncarnationID + 1
+		s.lastIncarnationID = s.lastIncarnationID%topology.MaxIncarnationID + 1
 		if s.find(func(m *Member) bool { return m.IncarnationID == s.lastIncarnationID }) == nil && !s.isPrevious(s.lastIncarnationID) &&
 			!slices.ContainsFunc(s.shards, func(p shard) bool { return p.PromotedFrom == s.lastIncarnationID }) {
 			return s.lastIncarnationID
@@ -127,7 +127,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if first == nil && m.DiskID != 0 && m.DiskID != next.DiskID && s.ShardCount(m.Number) > 0 {
 		return refuse(DiskMissing)
 	}
-	if m.State != directory.Down && e.GetEnded() != m.Incarnation {
+	if m.State != topology.Down && e.GetEnded() != m.Incarnation {
 		return refuse(PreviousMayServe)
 	}
 	if first != nil || s.staleCandidateBeforeJoin(m, e, nil) != nil {
@@ -143,7 +143,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 		s.clearPreferredPrimary(m.Number)
 	}
 	if m.TruncateAt == 0 && m.DiskID == next.DiskID && s.mayHaveLostLogTail(m, e) { // A rewind has recorded its own loss.
-		s.recordLoss(directory.Loss{Kind: directory.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number)})
+		s.recordLoss(topology.Loss{Kind: topology.LossPowerFailure, At: next.Since, Node: m.Name, Shards: s.ShardCount(m.Number)})
 	}
 	s.setKeyCounts(m.Number, e.GetKeys())
 	s.discardMemoryState(m.Number, e, next.Since)
@@ -159,7 +159,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 }
 
 // count sets how many keys the member's shards have.
-func (s *State) setKeyCounts(n directory.MemberNumber, keys []*troupev1.CatalogKeys) {
+func (s *State) setKeyCounts(n topology.MemberNumber, keys []*troupev1.CatalogKeys) {
 	for _, k := range keys {
 		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == n {
 			s.shards[i].keys = max(0, k.GetKeys())
@@ -172,7 +172,7 @@ func matchingShards(shards []shard, stored []*troupev1.CatalogKept) map[int]bool
 	present := map[int]bool{}
 	for _, k := range stored {
 		if i := int(k.GetShard()); i < len(shards) {
-			present[i] = shards[i].Matches(directory.StoredShard{Shard: i, Epoch: k.GetEpoch(), MoveID: k.GetMove()})
+			present[i] = shards[i].Matches(topology.StoredShard{Shard: i, Epoch: k.GetEpoch(), MoveID: k.GetMove()})
 		}
 	}
 	return present
@@ -180,9 +180,9 @@ func matchingShards(shards []shard, stored []*troupev1.CatalogKept) map[int]bool
 
 // lose records that a member has lost the data that was in memory. Its shards open under new epochs, empty but for
 // what it joins with, and moves from and to it end. e is nil if it does not come back.
-func (s *State) discardMemoryState(n directory.MemberNumber, e *troupev1.CatalogJoin, at int64) {
+func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
 	present := matchingShards(s.shards, e.GetKept())
-	loss := directory.Loss{Kind: directory.LossEmptied, At: at, Node: s.ByNumber(n).Name}
+	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}
 	for i := range s.shards {
 		p := &s.shards[i]
 		if p.MoveTarget == n || p.Primary == n {
@@ -207,7 +207,7 @@ func (s *State) discardMemoryState(n directory.MemberNumber, e *troupev1.Catalog
 }
 
 // empty makes a shard begin anew under its epoch, and adds it to a loss.
-func (p *shard) resetEmpty(loss *directory.Loss) {
+func (p *shard) resetEmpty(loss *topology.Loss) {
 	loss.Shards, loss.Keys = loss.Shards+1, loss.Keys+p.keys
 	p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated, p.PreferredPrimary = p.Epoch, 0, 0, false, 0
 	p.SurvivingReplicas = incarnationSet{}
@@ -230,7 +230,7 @@ func (s *State) applyDown(e *troupev1.CatalogDown) Result {
 		return refuse(refused)
 	case e.GetTerm() != s.term:
 		return refuse(StaleTerm) // the new leader may have renewed the lease
-	case m.State == directory.Down:
+	case m.State == topology.Down:
 		return unchanged()
 	case e.GetTurned() != m.livenessEpoch:
 		return refuse(StaleEpoch)
@@ -247,7 +247,7 @@ func (s *State) applyUp(e *troupev1.CatalogUp) Result {
 		return refuse(refused)
 	case e.GetTerm() != s.term:
 		return refuse(StaleTerm)
-	case m.State != directory.Down:
+	case m.State != topology.Down:
 		return unchanged()
 	case m.TruncateAt != 0:
 		return refuse(TruncationRequired)

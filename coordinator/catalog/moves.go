@@ -1,7 +1,7 @@
 package catalog
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
@@ -23,7 +23,7 @@ func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 		return refuse(Moving)
 	case !to.AcceptsShards() || to.Number == p.Primary:
 		return refuse(IneligibleTarget)
-	case s.ByNumber(p.Primary).State == directory.Down:
+	case s.ByNumber(p.Primary).State == topology.Down:
 		return refuse(SourceDown)
 	}
 	p.MoveTarget, p.MoveID, p.MoveReason = to.Number, s.applied, uint8(e.GetWhy())
@@ -48,7 +48,7 @@ func (s *State) applyMoveCommit(e *troupev1.CatalogMoveCommit) Result {
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case s.ByNumber(p.MoveTarget).State == directory.Down:
+	case s.ByNumber(p.MoveTarget).State == topology.Down:
 		return refuse(IneligibleTarget)
 	}
 	// The target's log has all of the data, and it adds no copy that lacks the beginning.

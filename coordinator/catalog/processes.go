@@ -4,23 +4,23 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
 // processes are the numbers of members' processes.
 type incarnationHistory struct {
-	lastIncarnationID directory.IncarnationID // the last number that was given to one
+	lastIncarnationID topology.IncarnationID // the last number that was given to one
 	// former have ended, but a member has their data, and what they have promised to sagas: theirs has come back with it,
 	// or another one has taken over. They are in the order of their ends. Directories share the list, so it is replaced, not changed.
-	previous []directory.PreviousIncarnation
+	previous []topology.PreviousIncarnation
 	// takeovers are the last ones. Directories share the list, too.
-	failovers     []directory.Failover
+	failovers     []topology.Failover
 	recoveryPoint RecoveryPoint // the last one in their logs
 }
 
 // tookOver notes a takeover.
-func (p *incarnationHistory) recordFailover(t directory.Failover) {
+func (p *incarnationHistory) recordFailover(t topology.Failover) {
 	all := append(slices.Clone(p.failovers), t)
 	p.failovers = all[max(0, len(all)-maxFailoverHistory):]
 }
@@ -34,13 +34,13 @@ func (p *incarnationHistory) recordRestart(m *Member, dataKept bool) {
 		p.dropPrevious(m.Number)
 		return
 	}
-	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
+	previous := append(slices.Clone(p.previous), topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number})
 	p.previous = previous[max(0, len(previous)-MaxPreviousIncarnations):]
 }
 
 // inherit makes a member answer for the process of m, and for those that m answered for.
-func (p *incarnationHistory) transferPrevious(m *Member, successor directory.MemberNumber) {
-	previous := append(slices.Clone(p.previous), directory.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
+func (p *incarnationHistory) transferPrevious(m *Member, successor topology.MemberNumber) {
+	previous := append(slices.Clone(p.previous), topology.PreviousIncarnation{IncarnationID: m.IncarnationID, Member: m.Number, TruncateAt: m.TruncateAt})
 	for i := range previous {
 		if f := &previous[i]; f.Member == m.Number {
 			f.Member, f.ResolvedAs, f.SourceLog = successor, cmp.Or(f.ResolvedAs, m.IncarnationID), m.IncarnationID
@@ -50,8 +50,8 @@ func (p *incarnationHistory) transferPrevious(m *Member, successor directory.Mem
 }
 
 // dropFormer forgets the former processes of a member: what they have promised is lost.
-func (p *incarnationHistory) dropPrevious(n directory.MemberNumber) {
-	var left []directory.PreviousIncarnation // nil, as after a restart, if none is
+func (p *incarnationHistory) dropPrevious(n topology.MemberNumber) {
+	var left []topology.PreviousIncarnation // nil, as after a restart, if none is
 	for _, f := range p.previous {
 		if f.Member != n {
 			left = append(left, f)
@@ -60,8 +60,8 @@ func (p *incarnationHistory) dropPrevious(n directory.MemberNumber) {
 	p.previous = left
 }
 
-func (p *incarnationHistory) isPrevious(n directory.IncarnationID) bool {
-	return slices.ContainsFunc(p.previous, func(f directory.PreviousIncarnation) bool { return f.IncarnationID == n })
+func (p *incarnationHistory) isPrevious(n topology.IncarnationID) bool {
+	return slices.ContainsFunc(p.previous, func(f topology.PreviousIncarnation) bool { return f.IncarnationID == n })
 }
 
 func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
@@ -84,25 +84,25 @@ func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 // restore reads what encode has written; false: it makes no sense.
 func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
-	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetMark()); !ok || e.GetProcess() > directory.MaxIncarnationID || len(e.GetFormer()) > MaxPreviousIncarnations {
+	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetMark()); !ok || e.GetProcess() > topology.MaxIncarnationID || len(e.GetFormer()) > MaxPreviousIncarnations {
 		return false
 	}
-	p.lastIncarnationID = directory.IncarnationID(e.GetProcess())
+	p.lastIncarnationID = topology.IncarnationID(e.GetProcess())
 	for _, t := range e.GetTakeovers() {
 		if t.GetFrom() > MaxMembers || t.GetTo() > MaxMembers || t.GetShards() > MaxShards || len(p.failovers) >= maxFailoverHistory {
 			return false
 		}
-		p.failovers = append(p.failovers, directory.Failover{
-			From: directory.MemberNumber(t.GetFrom()), To: directory.MemberNumber(t.GetTo()), At: t.GetAt(), UnresponsiveMillis: t.GetSilent(), Shards: int(t.GetShards()),
+		p.failovers = append(p.failovers, topology.Failover{
+			From: topology.MemberNumber(t.GetFrom()), To: topology.MemberNumber(t.GetTo()), At: t.GetAt(), UnresponsiveMillis: t.GetSilent(), Shards: int(t.GetShards()),
 		})
 	}
 	for _, f := range e.GetFormer() {
-		if f.GetProcess() == 0 || max(f.GetProcess(), f.GetAs(), f.GetLog()) > directory.MaxIncarnationID || f.GetMember() > MaxMembers {
+		if f.GetProcess() == 0 || max(f.GetProcess(), f.GetAs(), f.GetLog()) > topology.MaxIncarnationID || f.GetMember() > MaxMembers {
 			return false
 		}
-		p.previous = append(p.previous, directory.PreviousIncarnation{
-			IncarnationID: directory.IncarnationID(f.GetProcess()), Member: directory.MemberNumber(f.GetMember()),
-			ResolvedAs: directory.IncarnationID(f.GetAs()), SourceLog: directory.IncarnationID(f.GetLog()), TruncateAt: f.GetRewind(),
+		p.previous = append(p.previous, topology.PreviousIncarnation{
+			IncarnationID: topology.IncarnationID(f.GetProcess()), Member: topology.MemberNumber(f.GetMember()),
+			ResolvedAs: topology.IncarnationID(f.GetAs()), SourceLog: topology.IncarnationID(f.GetLog()), TruncateAt: f.GetRewind(),
 		})
 	}
 	return true

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 )
 
@@ -13,7 +13,7 @@ import (
 type proposedMove struct {
 	shard int
 	epoch uint64
-	to    directory.MemberNumber
+	to    topology.MemberNumber
 	at    int64
 }
 
@@ -25,7 +25,7 @@ func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 			continue
 		}
 		from, to := s.ByNumber(p.Primary), s.ByNumber(p.MoveTarget)
-		if from.State == directory.Down || to.State != directory.Up {
+		if from.State == topology.Down || to.State != topology.Up {
 			actions = append(actions, Propose{NewMoveAbort(i, p.MoveID), fmt.Sprint("abort move ", p.MoveID, " of shard ", i)})
 		}
 	}
@@ -35,12 +35,12 @@ func (c *Controller) abortMoves(s *State, v View) (actions []Action) {
 // traffic has the moves under way.
 type activeMoves struct {
 	total int
-	pairs map[[2]directory.MemberNumber]bool
+	pairs map[[2]topology.MemberNumber]bool
 }
 
-func (t *activeMoves) add(from, to directory.MemberNumber) {
+func (t *activeMoves) add(from, to topology.MemberNumber) {
 	t.total++
-	t.pairs[[2]directory.MemberNumber{from, to}] = true
+	t.pairs[[2]topology.MemberNumber{from, to}] = true
 }
 
 // begins starts moves: at once if a shard must leave a member; for even numbers once the members have not
@@ -61,7 +61,7 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		if s.MoveReducesReplication(from, to) && v.Now-c.membersChangedAt < ReplicaWaitTimeout {
 			continue // its copies are about to come, unless nobody has room for them
 		}
-		if !c.mayBegin(m.Reason, s, v, quiet) || active.pairs[[2]directory.MemberNumber{m.From, m.To}] || !v.alive(from) || !v.alive(to) {
+		if !c.mayBegin(m.Reason, s, v, quiet) || active.pairs[[2]topology.MemberNumber{m.From, m.To}] || !v.alive(from) || !v.alive(to) {
 			continue
 		}
 		if isLoadMove(m) {
@@ -80,7 +80,7 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 
 // planFor returns the moves that are worth making. Commands count once numbers and sizes are even.
 func (s *State) planMoves(shards []placement.Shard) []placement.Move {
-	minOps := int64(directory.DefaultRebalanceOps)
+	minOps := int64(topology.DefaultRebalanceOps)
 	if text, ok := s.Setting("rebalance-min-ops"); ok {
 		minOps, _ = strconv.ParseInt(text, 10, 64) // CONFIG SET has checked it
 	}
@@ -123,7 +123,7 @@ func (c *Controller) mayBegin(reason placement.Reason, s *State, v View, quiet b
 // assigned returns the shards for placement.Plan, and the moves under way. A shard that is moving counts as its
 // target's, unless the move is to be aborted.
 func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *activeMoves) {
-	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[[2]directory.MemberNumber]bool{}}
+	shards, active := make([]placement.Shard, len(s.shards)), &activeMoves{pairs: map[[2]topology.MemberNumber]bool{}}
 	for i := range s.shards {
 		p := &s.shards[i]
 		shards[i] = placement.Shard{Primary: p.Primary, Load: v.Loads.Load(i), OpsPerSec: v.Loads.opsPerSec(i)}
@@ -135,7 +135,7 @@ func (c *Controller) placementShards(s *State, v View) ([]placement.Shard, *acti
 		}
 		active.add(p.Primary, p.MoveTarget)
 		shards[i].Pinned = true
-		if s.ByNumber(p.MoveTarget).State == directory.Up && s.ByNumber(p.Primary).State != directory.Down {
+		if s.ByNumber(p.MoveTarget).State == topology.Up && s.ByNumber(p.Primary).State != topology.Down {
 			shards[i].Primary = p.MoveTarget
 		}
 	}

@@ -1,6 +1,6 @@
 package catalog
 
-import "github.com/troupedb/troupe/actors/directory"
+import "github.com/troupedb/troupe/actors/topology"
 
 // Recover makes this the state of a new cluster, with this identity, that has only the members that are here.
 // The others are forgotten, and their shards go to those that stay: with their data where these have copies, else empty. It is for a replica that has lost
@@ -25,7 +25,7 @@ func (s *State) Recover(id string, present func(*Member) bool, loads *Loads, at 
 
 // Rebuild returns the state of a cluster whose catalog is lost, with the member that is left and what its disk has of
 // shards. found is a NewBootstrap. As with Recover this is no entry of the log.
-func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []directory.StoredShard) (*State, error) {
+func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []topology.StoredShard) (*State, error) {
 	next := New()
 	if r := next.Apply(1, bootstrap.Encode()); r.Refused != Accepted {
 		return nil, r.Refused
@@ -39,8 +39,8 @@ func Rebuild(bootstrap *Entry, origin string, recoveries int, stored []directory
 		p.SinceEpoch, p.Epoch, p.SourceMoveID = max(k.Epoch, 1), max(k.Epoch, 1)+1, k.MoveID
 		next.applied = max(next.applied, k.MoveID)
 	}
-	next.recordLoss(directory.Loss{
-		Kind: directory.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: len(next.shards) - len(stored),
+	next.recordLoss(topology.Loss{
+		Kind: topology.LossEmptied, At: bootstrap.GetBootstrap().GetAt(), Shards: len(next.shards) - len(stored),
 	})
 	return next, next.check()
 }

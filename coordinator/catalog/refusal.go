@@ -1,6 +1,6 @@
 package catalog
 
-import "github.com/troupedb/troupe/actors/directory"
+import "github.com/troupedb/troupe/actors/topology"
 
 // Refusal is the reason why an entry was refused. It is an error.
 type Refusal uint8
@@ -109,7 +109,7 @@ type Result struct {
 	Changed bool
 	Refused Refusal
 	// Number is the number of a member that has joined.
-	Number directory.MemberNumber
+	Number topology.MemberNumber
 	// Move is the identity of a move that has begun. With RewindFirst it is the position at which the log is to end.
 	Move uint64
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
@@ -21,7 +21,7 @@ func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
 
 // NewHandOver gives shards of m's process, which has stopped to serve them, to a process that has a copy of its log, with all of
 // them. lent: m rests, and is to have them back. The entry has no effect unless all shards have these epochs, nor after a NewCopyDrop.
-func NewSwitchover(m *Member, to IncarnationRef, shards []directory.StoredShard, temporary bool) *Entry {
+func NewSwitchover(m *Member, to IncarnationRef, shards []topology.StoredShard, temporary bool) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_HandOver{HandOver: &troupev1.CatalogHandOver{
 		Owner: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Lent: temporary, Copied: m.inSyncVersion,
 	}}}
@@ -37,10 +37,10 @@ func (s *State) applyGracefulRestart(e *troupev1.CatalogRest) Result {
 	case m.Restarting != e.GetOver():
 		return unchanged()
 	}
-	if m.Restarting = !e.GetOver(); !m.Restarting && m.State == directory.Down {
+	if m.Restarting = !e.GetOver(); !m.Restarting && m.State == topology.Down {
 		s.clearPreferredPrimary(m.Number)
 	}
-	m.setState(m.State == directory.Down, e.GetAt(), s.epoch+1)
+	m.setState(m.State == topology.Down, e.GetAt(), s.epoch+1)
 	return changed()
 }
 
@@ -51,7 +51,7 @@ func (s *State) mayHaveStopped(m *Member) bool {
 }
 
 // keepLent makes shards stay where they are that a member has lent.
-func (s *State) clearPreferredPrimary(member directory.MemberNumber) {
+func (s *State) clearPreferredPrimary(member topology.MemberNumber) {
 	for i := range s.shards {
 		if s.shards[i].PreferredPrimary == member {
 			s.shards[i].PreferredPrimary = 0
@@ -87,7 +87,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		return refuse(StalePlan)
 	case e.GetCopied() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case to == primary || !to.AcceptsShards() || primary.State == directory.Down || e.GetLent() && !primary.Restarting:
+	case to == primary || !to.AcceptsShards() || primary.State == topology.Down || e.GetLent() && !primary.Restarting:
 		return refuse(IneligibleTarget)
 	}
 	for _, k := range e.GetShards() {
@@ -108,23 +108,23 @@ func (s *State) replaceAfterSeconds() int64 {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
 		return n
 	}
-	return directory.DefaultReplaceAfter
+	return topology.DefaultReplaceAfter
 }
 
 // holdsUp tells whether the rest of m keeps another member from handing its shards over, which a third one could take. Lent shards
 // are handed on only as one's own, and a member that is to rest needs a partner that is there.
 func (s *State) blocksHandoff(m *Member) bool {
 	members := s.topologyMembers()
-	restarting := func(n directory.MemberNumber) bool { return s.ByNumber(n).Restarting }
-	stuck := func(o directory.Member) bool {
-		if o.State != directory.Leaving || s.ShardCount(o.Number) == 0 {
+	restarting := func(n topology.MemberNumber) bool { return s.ByNumber(n).Restarting }
+	stuck := func(o topology.Member) bool {
+		if o.State != topology.Leaving || s.ShardCount(o.Number) == 0 {
 			return false
 		}
 		replicas := placement.Replicas(members, o.Number, s.ReplicationFactor()-1)
 		return slices.ContainsFunc(s.shards, func(p shard) bool { return p.Primary == o.Number && p.PreferredPrimary == m.Number }) ||
 			o.Restarting && slices.Contains(replicas, m.Number) && len(slices.DeleteFunc(replicas, restarting)) == 0
 	}
-	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o directory.Member) bool { return o.AcceptsShards() })
+	return slices.ContainsFunc(members, stuck) && slices.ContainsFunc(members, func(o topology.Member) bool { return o.AcceptsShards() })
 }
 
 // rests ends the rests of members that do not come back in time, and makes another one lead the catalog than one that rests.

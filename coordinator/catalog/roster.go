@@ -1,7 +1,7 @@
 package catalog
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -18,7 +18,7 @@ func (r *memberList) ByID(id string) *Member {
 }
 
 // ByNumber returns the member with this number, nil if there is none.
-func (r *memberList) ByNumber(n directory.MemberNumber) *Member {
+func (r *memberList) ByNumber(n topology.MemberNumber) *Member {
 	return r.find(func(m *Member) bool { return m.Number == n })
 }
 
@@ -59,7 +59,7 @@ func (r *memberList) lookupRef(p *troupev1.CatalogProcess) (*Member, Refusal) {
 }
 
 // dropCopies removes the copies that a member has of others' logs.
-func (r *memberList) dropReplicasOn(member directory.MemberNumber) {
+func (r *memberList) dropReplicasOn(member topology.MemberNumber) {
 	for i := range r.members {
 		r.members[i].dropReplicaOn(member)
 	}

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -46,7 +46,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 		ClientPort: uint32(m.ClientPort), GossipPort: uint32(m.GossipPort),
 		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.PeerPort), SlotsPort: uint32(m.ClusterModePort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
-		Leaving: m.Leaving, Down: m.State == directory.Down, Since: m.Since, Past: m.pastIncarnations, Turned: m.livenessEpoch, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
+		Leaving: m.Leaving, Down: m.State == topology.Down, Since: m.Since, Past: m.pastIncarnations, Turned: m.livenessEpoch, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
 		Disk: m.DiskID, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
 		StoredAt: uint32(m.DiskReplica), Rewind: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
 	}
@@ -56,7 +56,7 @@ func (m *Member) encode() *troupev1.CatalogMember {
 
 func encodeReplicas(set replicaSet) (e []*troupev1.CatalogCopy) {
 	for _, c := range set {
-		if c != (directory.Replica{}) {
+		if c != (topology.Replica{}) {
 			e = append(e, &troupev1.CatalogCopy{Member: uint32(c.Member), Process: uint32(c.IncarnationID)})
 		}
 	}
@@ -87,13 +87,13 @@ func (s *State) Restore(data []byte) error {
 	}
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
-		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > directory.MaxIncarnationID {
+		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > topology.MaxIncarnationID {
 			return errors.New("restore catalog: a member makes no sense")
 		}
-		m.Number, m.Leaving, m.Restarting, m.pastIncarnations = directory.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
+		m.Number, m.Leaving, m.Restarting, m.pastIncarnations = topology.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
 		m.setState(v.GetDown(), v.GetSince(), 0)
-		m.livenessEpoch, m.IncarnationID, m.inSyncVersion = v.GetTurned(), directory.IncarnationID(v.GetProcess()), v.GetCopied()
-		m.DiskReplica, m.TruncateAt = directory.MemberNumber(v.GetStoredAt()), v.GetRewind()
+		m.livenessEpoch, m.IncarnationID, m.inSyncVersion = v.GetTurned(), topology.IncarnationID(v.GetProcess()), v.GetCopied()
+		m.DiskReplica, m.TruncateAt = topology.MemberNumber(v.GetStoredAt()), v.GetRewind()
 		if !restoreReplicas(&m.InSync, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
 		}
@@ -122,10 +122,10 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogCopy) bool {
 		return false
 	}
 	for i, c := range replicas {
-		if c.GetMember() > MaxMembers || c.GetProcess() > directory.MaxIncarnationID {
+		if c.GetMember() > MaxMembers || c.GetProcess() > topology.MaxIncarnationID {
 			return false
 		}
-		set[i] = directory.Replica{Member: directory.MemberNumber(c.GetMember()), IncarnationID: directory.IncarnationID(c.GetProcess())}
+		set[i] = topology.Replica{Member: topology.MemberNumber(c.GetMember()), IncarnationID: topology.IncarnationID(c.GetProcess())}
 	}
 	return true
 }
@@ -133,13 +133,13 @@ func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogCopy) bool {
 func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 	for _, v := range shards {
 		surviving, ok := decodeIncarnationSet(v.GetHolders())
-		if !ok || v.GetOwner() > MaxMembers || max(v.GetTo(), v.GetHome()) > MaxMembers || v.GetTaken() > directory.MaxIncarnationID {
+		if !ok || v.GetOwner() > MaxMembers || max(v.GetTo(), v.GetHome()) > MaxMembers || v.GetTaken() > topology.MaxIncarnationID {
 			return errors.New("restore catalog: a shard makes no sense")
 		}
-		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: directory.Assignment{
-			Primary: directory.MemberNumber(v.GetOwner()), Epoch: v.GetEpoch(), MoveTarget: directory.MemberNumber(v.GetTo()), MoveID: v.GetMove(),
+		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
+			Primary: topology.MemberNumber(v.GetOwner()), Epoch: v.GetEpoch(), MoveTarget: topology.MemberNumber(v.GetTo()), MoveID: v.GetMove(),
 			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetBrought(),
-			PromotedFrom: directory.IncarnationID(v.GetTaken()), UnderReplicated: v.GetBare(), PreferredPrimary: directory.MemberNumber(v.GetHome()), SurvivingReplicas: surviving, MoveReason: uint8(v.GetWhy()),
+			PromotedFrom: topology.IncarnationID(v.GetTaken()), UnderReplicated: v.GetBare(), PreferredPrimary: topology.MemberNumber(v.GetHome()), SurvivingReplicas: surviving, MoveReason: uint8(v.GetWhy()),
 			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}
@@ -158,10 +158,10 @@ func encodeIncarnationSet(all incarnationSet) (e []uint32) {
 
 func decodeIncarnationSet(e []uint32) (all incarnationSet, ok bool) {
 	for i, p := range e {
-		if i >= len(all) || p > directory.MaxIncarnationID {
+		if i >= len(all) || p > topology.MaxIncarnationID {
 			return all, false
 		}
-		all[i] = directory.IncarnationID(p)
+		all[i] = topology.IncarnationID(p)
 	}
 	return all, true
 }

@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -12,16 +12,16 @@ import (
 // when the shards would otherwise restart empty: the primary restarts without a disk, or an operator gives it up.
 
 // replicaSet lists replicas, followed by zero values.
-type replicaSet = [directory.MaxReplicationFactor - 1]directory.Replica
+type replicaSet = [topology.MaxReplicationFactor - 1]topology.Replica
 
 // without returns the set without the replica on a member.
-func without(set replicaSet, member directory.MemberNumber) (rest replicaSet) {
-	copy(rest[:], slices.DeleteFunc(set[:], func(c directory.Replica) bool { return c.Member == member }))
+func without(set replicaSet, member topology.MemberNumber) (rest replicaSet) {
+	copy(rest[:], slices.DeleteFunc(set[:], func(c topology.Replica) bool { return c.Member == member }))
 	return rest
 }
 
 // addStale records a replica that has just left m's in-sync set. It comes first, because it lacks the fewest writes.
-func (m *Member) addStale(replica directory.Replica) {
+func (m *Member) addStale(replica topology.Replica) {
 	copy(m.Stale[1:], m.Stale[:])
 	m.Stale[0] = replica
 }
@@ -41,7 +41,7 @@ func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
 	}
 	for _, c := range m.Stale {
 		replica := s.ByNumber(c.Member)
-		if replica != nil && replica.IncarnationID == c.IncarnationID && replica.State != directory.Down && !s.mayHaveStopped(replica) && (eligible == nil || eligible(replica)) {
+		if replica != nil && replica.IncarnationID == c.IncarnationID && replica.State != topology.Down && !s.mayHaveStopped(replica) && (eligible == nil || eligible(replica)) {
 			return replica
 		}
 	}

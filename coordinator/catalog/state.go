@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // Member is a member as the catalog knows it.
 type Member struct {
-	directory.Member
+	topology.Member
 	// RaftID is its identity in the catalog's group.
 	RaftID uint64
 	// Leaving: it was told to leave, even if it is down now.
@@ -21,7 +21,7 @@ type Member struct {
 
 // shard is a shard's assignment, and how many keys it was last known to have.
 type shard struct {
-	directory.Assignment
+	topology.Assignment
 	keys int64
 }
 
@@ -71,13 +71,13 @@ func (s *State) Origin() (id string, recoveries int) {
 func (s *State) Shards() int { return len(s.shards) }
 
 // Assignment returns the assignment of a shard.
-func (s *State) Assignment(i int) directory.Assignment { return s.shards[i].Assignment }
+func (s *State) Assignment(i int) topology.Assignment { return s.shards[i].Assignment }
 
 // Paused tells whether moves for even numbers or loads are stopped.
 func (s *State) Paused() bool { return s.paused }
 
 // Owned returns how many shards a member has.
-func (s *State) ShardCount(n directory.MemberNumber) (count int) {
+func (s *State) ShardCount(n topology.MemberNumber) (count int) {
 	for i := range s.shards {
 		if s.shards[i].Primary == n {
 			count++
@@ -88,14 +88,14 @@ func (s *State) ShardCount(n directory.MemberNumber) (count int) {
 
 // Directory returns the state as a directory, for the node with this identity. leader and voters are raft ids.
 // slots must have the catalog's number of shards.
-func (s *State) Topology(slots *directory.Slots, self string, leader uint64, voters []uint64) *directory.Topology {
+func (s *State) Topology(slots *topology.Slots, self string, leader uint64, voters []uint64) *topology.Topology {
 	if slots.Shards() != len(s.shards) {
 		panic("catalog: a directory of another number of shards")
 	}
-	d := &directory.Topology{
+	d := &topology.Topology{
 		Slots: slots, Epoch: s.epoch, ClusterID: s.clusterID, ClusterName: s.clusterName, LastIncarnationID: s.lastIncarnationID, PreviousIncarnations: s.previous, Failovers: s.failovers,
 		ReplicationFactor: s.ReplicationFactor(), ClusterVersion: s.clusterVersion, Losses: s.losses,
-		Members: make([]directory.Member, len(s.members)), Assignments: make([]directory.Assignment, len(s.shards)),
+		Members: make([]topology.Member, len(s.members)), Assignments: make([]topology.Assignment, len(s.shards)),
 	}
 	// A process that has failed over never runs again, so its version must not disable anything for the others.
 	running := s.find(func(m *Member) bool { return m.Incarnation != 0 })

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 	"pgregory.net/rapid"
 )
@@ -18,13 +18,13 @@ import (
 func randomEntry(t *rapid.T, s *State) *Entry {
 	letter := func(name string) string { return id(rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, name)) }
 	shard := rapid.IntRange(0, 4).Draw(t, "shard")
-	assigned := directory.Assignment{}
+	assigned := topology.Assignment{}
 	if shard < s.Shards() {
 		assigned = s.Assignment(shard)
 	}
 	who := s.ByID(letter("who"))
 	if who == nil {
-		who = &Member{Member: directory.Member{ID: id("e"), Incarnation: 1}}
+		who = &Member{Member: topology.Member{ID: id("e"), Incarnation: 1}}
 	}
 	late := func(n uint64, name string) uint64 { return n - uint64(rapid.IntRange(0, 4).Draw(t, name)/4) }
 	keys := []KeyCount{{shard, int64(rapid.IntRange(0, 9).Draw(t, "keys"))}}
@@ -39,7 +39,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 			uint64(rapid.IntRange(0, 1).Draw(t, "raft")), keys, at)
 		join.GetJoin().Member.Disk = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
 		if rapid.Bool().Draw(t, "has kept data") {
-			AddStoredShards(join, []directory.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), MoveID: assigned.SourceMoveID}})
+			AddStoredShards(join, []topology.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), MoveID: assigned.SourceMoveID}})
 		}
 		return join
 	case 2:
@@ -78,10 +78,10 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 	if other == nil {
 		other = &s.Members()[0]
 	}
-	var present []directory.StoredShard
+	var present []topology.StoredShard
 	for i := range s.Shards() {
 		if rapid.IntRange(0, 9).Draw(t, "has") > 0 {
-			present = append(present, directory.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
+			present = append(present, topology.StoredShard{Shard: i, Epoch: s.Assignment(i).Epoch})
 		}
 	}
 	primary := *who
@@ -98,7 +98,7 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 	case 6, 7:
 		return NewGracefulRestart(who, rapid.IntRange(0, 3).Draw(t, "over") == 0, 1)
 	case 8, 9:
-		present = slices.DeleteFunc(present, func(k directory.StoredShard) bool { return s.Assignment(k.Shard).Primary != who.Number })
+		present = slices.DeleteFunc(present, func(k topology.StoredShard) bool { return s.Assignment(k.Shard).Primary != who.Number })
 		return NewSwitchover(who, other.incarnationRef(), present, rapid.Bool().Draw(t, "lent"))
 	}
 	if promoted, _ := s.PromotionCandidate(who, nil); promoted != nil {
@@ -219,20 +219,20 @@ func TestDirectory(t *testing.T) {
 	apply(NewLead(7))
 	move := apply(NewMoveBegin(1, 1, id("b"))).Move
 	apply(NewDown(s.ByID(id("c")), 7, nil, 30))
-	slots := directory.EvenSlots(2)
+	slots := topology.EvenSlots(2)
 	got := s.Topology(slots, id("b"), 'a', []uint64{'c', 'a', 99})
-	member := func(n directory.MemberNumber, l string) directory.Member {
+	member := func(n topology.MemberNumber, l string) topology.Member {
 		m := someone(l, 1, 0).Member
-		m.Number, m.IncarnationID, m.Since = n, directory.IncarnationID(n), 1
+		m.Number, m.IncarnationID, m.Since = n, topology.IncarnationID(n), 1
 		return m
 	}
 	down := member(3, "c")
-	down.State, down.Since = directory.Down, 30
-	want := &directory.Topology{
+	down.State, down.Since = topology.Down, 30
+	want := &topology.Topology{
 		Slots: slots, Epoch: 6, ClusterID: id("c"), ClusterName: "the cluster", Self: 2,
-		Members:     []directory.Member{member(1, "a"), member(2, "b"), down},
-		Assignments: []directory.Assignment{{Primary: 1, Epoch: 1, SinceEpoch: 1}, {Primary: 1, Epoch: 1, SinceEpoch: 1, MoveTarget: 2, MoveID: move}},
-		Leader:      1, Voters: []directory.MemberNumber{1, 3}, LastIncarnationID: 3, ReplicationFactor: directory.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
+		Members:     []topology.Member{member(1, "a"), member(2, "b"), down},
+		Assignments: []topology.Assignment{{Primary: 1, Epoch: 1, SinceEpoch: 1}, {Primary: 1, Epoch: 1, SinceEpoch: 1, MoveTarget: 2, MoveID: move}},
+		Leader:      1, Voters: []topology.MemberNumber{1, 3}, LastIncarnationID: 3, ReplicationFactor: topology.DefaultReplicationFactor, ClusterVersion: ClusterVersion,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
@@ -313,7 +313,7 @@ func TestProcessesHaveNumbersOfTheirOwn(t *testing.T) {
 			}
 		}
 	}
-	s.lastIncarnationID = directory.MaxIncarnationID
+	s.lastIncarnationID = topology.MaxIncarnationID
 	apply(again("b", 9, 'b', nil, 0))
 	if p := s.ByID(id("b")).IncarnationID; p != 2 { // 1 is a's
 		t.Errorf("process %d", p)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
 
@@ -19,9 +19,9 @@ var rewrite = flag.Bool("rewrite", false, "write the transcripts' outputs anew")
 func id(letter string) string { return strings.Repeat(letter, 40) }
 
 func someone(letter string, incarnation, raft uint64) Member {
-	return Member{RaftID: raft, Member: directory.Member{
+	return Member{RaftID: raft, Member: topology.Member{
 		ID: id(letter), Name: "node-" + letter, Zone: "z", Host: "h" + letter, ClientPort: 1, GossipPort: 2,
-		ActorPort: 3, PeerPort: 4, Endpoints: directory.Endpoints{ClusterModePort: 5}, Incarnation: incarnation,
+		ActorPort: 3, PeerPort: 4, Endpoints: topology.Endpoints{ClusterModePort: 5}, Incarnation: incarnation,
 	}}
 }
 
@@ -95,9 +95,9 @@ func (a args) loads(s *State) *Loads {
 }
 
 // kept reads kept=shard:epoch,shard:m7, where 7 is a move.
-func (a args) kept() (stored []directory.StoredShard) {
+func (a args) kept() (stored []topology.StoredShard) {
 	for pair := range strings.SplitSeq(a.values["kept"], ",") {
-		var k directory.StoredShard
+		var k topology.StoredShard
 		if n, _ := fmt.Sscanf(pair, "%d:m%d", &k.Shard, &k.MoveID); n == 2 {
 			stored = append(stored, k)
 		} else if n, _ := fmt.Sscanf(pair, "%d:%d", &k.Shard, &k.Epoch); n == 2 {
@@ -125,7 +125,7 @@ func (p *play) entry(command string, a args) *Entry {
 	shard := int(a.number("shard", 0))
 	who := p.s.ByID(id(a.word(0)))
 	if who == nil {
-		who = &Member{Member: directory.Member{ID: id(a.word(0))}}
+		who = &Member{Member: topology.Member{ID: id(a.word(0))}}
 	}
 	judged := *who
 	judged.Incarnation = a.number("inc", who.Incarnation)
@@ -268,7 +268,7 @@ func show(s *State) string {
 			b.WriteString("  rests\n")
 		}
 		for _, c := range m.InSync {
-			if c != (directory.Replica{}) {
+			if c != (topology.Replica{}) {
 				fmt.Fprintf(&b, "  copied by process %d of member %d\n", c.IncarnationID, c.Member)
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 func (r *Raft) peer(id uint64) *Peer {
@@ -98,7 +98,7 @@ func (c *Controller) nextLeader(s *State, v View, wanted []uint64) uint64 {
 // votes tells whether a peer can be counted on for a quorum.
 func countsForQuorum(s *State, v View, p Peer) bool {
 	m := s.ByRaftID(p.ID)
-	return m != nil && m.State != directory.Down && (p.Active || p.ID == v.Raft.Self)
+	return m != nil && m.State != topology.Down && (p.Active || p.ID == v.Raft.Self)
 }
 
 // ready tells whether a peer has all committed entries, or nearly all.

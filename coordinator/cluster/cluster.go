@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard/replica"
-	"github.com/troupedb/troupe/shard/replica/runner"
+	"github.com/troupedb/troupe/coordinator/consensus"
+	"github.com/troupedb/troupe/coordinator/consensus/runner"
 )
 
 // Cluster is this node as a member of its cluster.
@@ -164,7 +164,7 @@ func (c *Cluster) resumeLog(ctx context.Context) error {
 }
 
 // alone tells whether the replica is the only voter. Then its whole log is committed once it leads.
-func isSoleVoter(st *replica.Status) bool {
+func isSoleVoter(st *consensus.Status) bool {
 	return len(st.Conf.Voters) == 1 && !st.Conf.Joint() && st.Conf.IsVoter(st.ID)
 }
 
@@ -175,7 +175,7 @@ func (c *Cluster) startRaft(bootstrap bool) error {
 	id := c.id.RaftID
 	r, err := runner.Start(runner.Config{
 		Log: c.nodeDir.log, Bootstrap: bootstrap,
-		Node: replica.Config{
+		Node: consensus.Config{
 			ID: id, Machine: c.store, Seed: c.incarnation,
 			Warn: func(format string, args ...any) { c.opts.Logger.Warn("catalog: " + fmt.Sprintf(format, args...)) },
 			Info: func(format string, args ...any) { c.opts.Logger.Info("catalog: " + fmt.Sprintf(format, args...)) },
@@ -247,11 +247,11 @@ func (c *Cluster) epoch() (epoch uint64) {
 
 // me describes this node, for its entry into the catalog.
 func (c *Cluster) selfMember() catalog.Member {
-	capabilities := directory.Capabilities{Commands: c.opts.Commands, Witness: c.opts.Witness}
+	capabilities := topology.Capabilities{Commands: c.opts.Commands, Witness: c.opts.Witness}
 	if c.opts.Disk != nil {
 		capabilities.DiskID = c.opts.Disk.ID()
 	}
-	return catalog.Member{RaftID: c.id.RaftID, Member: directory.Member{
+	return catalog.Member{RaftID: c.id.RaftID, Member: topology.Member{
 		ID: c.id.ID, Name: c.opts.Name, Zone: c.opts.Zone, Host: c.opts.Host, Incarnation: c.incarnation, Capabilities: capabilities,
 		ClientPort: c.opts.ClientPort, Endpoints: c.opts.Endpoints, GossipPort: c.membership.Self().GossipPort,
 		ActorPort: c.transport.Port(), PeerPort: c.opts.PeerPort,
@@ -259,7 +259,7 @@ func (c *Cluster) selfMember() catalog.Member {
 }
 
 // Directory returns the catalog as this node knows it, with the present leader and voters.
-func (c *Cluster) Topology() *directory.Topology { return c.store.topology() }
+func (c *Cluster) Topology() *topology.Topology { return c.store.topology() }
 
 // Name returns the node's name.
 func (c *Cluster) Name() string { return c.opts.Name }

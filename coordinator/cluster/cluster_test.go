@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -24,7 +24,7 @@ func TestLeaderDies(t *testing.T) {
 	// busy machine it may take longer.
 	g.all("a new leader", func(n *node) bool {
 		d := n.Topology()
-		return d.Leader != 0 && d.Leader != number && d.Member(number).State == directory.Down
+		return d.Leader != 0 && d.Leader != number && d.Member(number).State == topology.Down
 	})
 	g.all("a lease", (*node).serves)
 	g.all("suspicion", func(n *node) bool {
@@ -94,13 +94,13 @@ func TestCutOff(t *testing.T) {
 	g.wait("the end of the lease", func() bool { return !cut.serves() })
 	others := slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool { return n == cut })
 	for _, n := range others {
-		g.wait("down", func() bool { return n.Topology().Member(number).State == directory.Down })
+		g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
 	}
 	if cut.serves() {
 		t.Error("it serves while others take it for down")
 	}
 	g.cut(cut, false)
-	g.all("up", func(n *node) bool { return n.Topology().Member(number).State == directory.Up })
+	g.all("up", func(n *node) bool { return n.Topology().Member(number).State == topology.Up })
 	g.all("a lease", (*node).serves)
 }
 

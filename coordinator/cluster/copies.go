@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard/replica"
+	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 // errProcessOver: the process that a copy is at, or this one, is over.
@@ -17,7 +17,7 @@ var errIncarnationEnded = errors.New("the process is over")
 // From before the call until DropCopy has returned nothing counts as safe that is not there. It returns once the catalog has
 // it so. Until DropCopy has returned nil that may still come to be after an error. catalog.ShardMissing: this node has another
 // shard, or has one under another epoch by now.
-func (c *Cluster) AddReplica(ctx context.Context, replica directory.Replica, stored []directory.StoredShard) error {
+func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stored []topology.StoredShard) error {
 	return c.proposeReplicaChange(ctx, replica, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewReplicaAdd(me, ref, stored)
 	})
@@ -26,7 +26,7 @@ func (c *Cluster) AddReplica(ctx context.Context, replica directory.Replica, sto
 // DropCopy says that a copy may lack something from now on. Only when it returns nil is that certain not to be promoted.
 // alone: this node has no link to any other member. catalog.CopyNeeded: the copy is needed, as this node is about to be taken
 // over from. retained reports that the replica keeps its data, so that the catalog lists it as a stale replica.
-func (c *Cluster) DropReplica(ctx context.Context, replica directory.Replica, isolated, retained bool) error {
+func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, isolated, retained bool) error {
 	err := c.proposeReplicaChange(ctx, replica, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		e := catalog.NewReplicaDrop(me, ref, isolated)
 		e.GetCopyDrop().Retained = retained
@@ -40,7 +40,7 @@ func (c *Cluster) DropReplica(ctx context.Context, replica directory.Replica, is
 
 // Cover says that all copies of this node's log have the data of these shards, under their present epochs. If the copies change
 // meanwhile it may have no effect: a newer directory comes then, by which the shards are Bare still.
-func (c *Cluster) MarkReplicated(ctx context.Context, stored []directory.StoredShard) error {
+func (c *Cluster) MarkReplicated(ctx context.Context, stored []topology.StoredShard) error {
 	m, ok := c.store.selfMember()
 	if !ok || m.Incarnation != c.incarnation {
 		return errIncarnationEnded
@@ -54,7 +54,7 @@ func (c *Cluster) MarkReplicated(ctx context.Context, stored []directory.StoredS
 // HandOver gives shards with these epochs, which nobody may serve now, to a process that has all of them by a copy of this node's
 // log. lent: this node rests, and is to have them back. The outcome is certain when it returns, unless this node stops: nil, or
 // the process gets none, and does not count as a copy any more. follow returns once the node follows the catalog up to an epoch.
-func (c *Cluster) Switchover(ctx context.Context, to directory.Replica, shards []directory.StoredShard, temporary bool, awaitEpoch func(epoch uint64)) error {
+func (c *Cluster) Switchover(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool, awaitEpoch func(epoch uint64)) error {
 	err := c.proposeReplicaChange(ctx, to, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		return catalog.NewSwitchover(me, ref, shards, temporary)
 	})
@@ -76,7 +76,7 @@ var errReplicaEnded = errors.New("the copy's process is over")
 
 // agree proposes an entry about a copy of this node's log until it is certain what has become of it. An entry names what the
 // catalog had before, so one that arrives twice, or late, has no effect.
-func (c *Cluster) proposeReplicaChange(ctx context.Context, replica directory.Replica, entry func(me *catalog.Member, other catalog.IncarnationRef) *catalog.Entry) error {
+func (c *Cluster) proposeReplicaChange(ctx context.Context, replica topology.Replica, entry func(me *catalog.Member, other catalog.IncarnationRef) *catalog.Entry) error {
 	for {
 		var e *catalog.Entry
 		err, ended := errIncarnationEnded, false
@@ -138,7 +138,7 @@ func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refuse
 	c.store.read(func(s *catalog.State) {
 		c.reports.Lock()
 		defer c.reports.Unlock()
-		v := c.leaderView(&replica.Status{})
+		v := c.leaderView(&consensus.Status{})
 		if first = s.Prerequisite(e, v); first.GetRewind() != nil && c.hasSurvivor(s) {
 			first = nil
 		}

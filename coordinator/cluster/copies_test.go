@@ -5,24 +5,24 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
 // has returns all shards of a node with their epochs, as a copy of all its data has them.
-func (n *node) has() (all []directory.StoredShard) {
+func (n *node) has() (all []topology.StoredShard) {
 	d := n.Topology()
 	for i, p := range d.Assignments {
 		if p.Primary == d.Self {
-			all = append(all, directory.StoredShard{Shard: i, Epoch: p.Epoch})
+			all = append(all, topology.StoredShard{Shard: i, Epoch: p.Epoch})
 		}
 	}
 	return all
 }
 
-func (n *node) process() directory.Replica {
+func (n *node) process() topology.Replica {
 	me := n.Topology().LocalMember()
-	return directory.Replica{Member: me.Number, IncarnationID: me.IncarnationID}
+	return topology.Replica{Member: me.Number, IncarnationID: me.IncarnationID}
 }
 
 // copyAt makes another node's process a copy of n's log.
@@ -40,7 +40,7 @@ func (g *group) still() {
 		g.t.Fatal(err)
 	}
 	g.all("no moves", func(n *node) bool {
-		return !slices.ContainsFunc(n.Topology().Assignments, func(p directory.Assignment) bool { return p.MoveTarget != 0 })
+		return !slices.ContainsFunc(n.Topology().Assignments, func(p topology.Assignment) bool { return p.MoveTarget != 0 })
 	})
 }
 
@@ -73,7 +73,7 @@ func TestTakeOver(t *testing.T) {
 	}
 	g.wait("the takeover", func() bool { return taken(candidate) && taken(other) })
 	d := candidate.Topology()
-	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != directory.Down {
+	if responses, as := d.Successor(was.IncarnationID); responses.Number != d.Self || as != was.IncarnationID || d.Member(was.Number).State != topology.Down {
 		t.Errorf("%+v, %+v", d.PreviousIncarnations, d.Members)
 	}
 	if err := candidate.MarkReplicated(within(t), candidate.has()); err != nil {
@@ -160,7 +160,7 @@ func TestForgetKeepsCopy(t *testing.T) {
 	}
 	number := lost.Topology().Self
 	g.cut(lost, true)
-	g.wait("it is down", func() bool { return other.Topology().Member(number).State == directory.Down })
+	g.wait("it is down", func() bool { return other.Topology().Member(number).State == topology.Down })
 	if err := other.Remove(within(t), number); !errors.Is(err, catalog.FailoverPending) {
 		t.Errorf("%v, and shards %v are lost", err, lostShards(other.Topology()))
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -16,7 +16,7 @@ import (
 // catalog compares that with the epochs of its shards.
 
 // kept returns what the node says of its data when it joins. Once it runs, that is what it had as a member.
-func (c *Cluster) storedShards() (all []directory.StoredShard) {
+func (c *Cluster) storedShards() (all []topology.StoredShard) {
 	switch runs := c.hooks.Load() != nil; {
 	case c.opts.Disk == nil && (runs || !c.previous.restoredData):
 		return nil
@@ -27,7 +27,7 @@ func (c *Cluster) storedShards() (all []directory.StoredShard) {
 		m := s.ByID(c.id.ID)
 		for i := range s.Shards() {
 			if p := s.Assignment(i); m != nil && p.Primary == m.Number {
-				all = append(all, directory.StoredShard{Shard: i, Epoch: p.Epoch})
+				all = append(all, topology.StoredShard{Shard: i, Epoch: p.Epoch})
 			}
 		}
 	})
@@ -53,7 +53,7 @@ func (c *Cluster) claimSwitchoverShards(ctx context.Context) (searched []int) {
 	if c.opts.Disk == nil || c.hooks.Load() != nil || len(c.opts.Disk.RestartInfo().ReplicaLogs) == 0 || !c.catchUp(ctx) {
 		return nil
 	}
-	var all map[directory.IncarnationID]map[int]uint64
+	var all map[topology.IncarnationID]map[int]uint64
 	disk, stored := c.opts.Disk.ID(), c.opts.Disk.StoredShards()
 	c.store.read(func(s *catalog.State) {
 		if m := s.ByID(c.id.ID); m != nil && m.DiskID == disk && m.Incarnation != c.incarnation {
@@ -70,14 +70,14 @@ func (c *Cluster) claimSwitchoverShards(ctx context.Context) (searched []int) {
 }
 
 // keptAfter is kept, with the word that the disk lacks those of the sought shards which claimHanded has not found.
-func (c *Cluster) storedShardsAfterSearch(searched []int) []directory.StoredShard {
+func (c *Cluster) storedShardsAfterSearch(searched []int) []topology.StoredShard {
 	all := c.storedShards()
 	c.store.read(func(s *catalog.State) {
 		for _, i := range searched {
 			a := s.Assignment(i)
-			all = slices.DeleteFunc(all, func(k directory.StoredShard) bool { return k.Shard == i && !a.Matches(k) })
-			if !slices.ContainsFunc(all, func(k directory.StoredShard) bool { return k.Shard == i }) {
-				all = append(all, directory.StoredShard{Shard: i})
+			all = slices.DeleteFunc(all, func(k topology.StoredShard) bool { return k.Shard == i && !a.Matches(k) })
+			if !slices.ContainsFunc(all, func(k topology.StoredShard) bool { return k.Shard == i }) {
+				all = append(all, topology.StoredShard{Shard: i})
 			}
 		}
 	})
@@ -85,11 +85,11 @@ func (c *Cluster) storedShardsAfterSearch(searched []int) []directory.StoredShar
 }
 
 // unopened returns the epochs of a member's shards that its data lacks, by the processes that have just handed them over.
-func unclaimedShards(s *catalog.State, n directory.MemberNumber, stored []directory.StoredShard) map[directory.IncarnationID]map[int]uint64 {
-	all := map[directory.IncarnationID]map[int]uint64{}
+func unclaimedShards(s *catalog.State, n topology.MemberNumber, stored []topology.StoredShard) map[topology.IncarnationID]map[int]uint64 {
+	all := map[topology.IncarnationID]map[int]uint64{}
 	for i := range s.Shards() {
 		a := s.Assignment(i)
-		is := func(k directory.StoredShard) bool { return k.Shard == i && a.Matches(k) }
+		is := func(k topology.StoredShard) bool { return k.Shard == i && a.Matches(k) }
 		if a.Primary != n || !a.FromSwitchover() || !a.UnderReplicated || slices.ContainsFunc(stored, is) {
 			continue
 		}
@@ -167,7 +167,7 @@ var errRemoved = errors.New("the cluster has given up this node and its data: st
 
 // expelled tells whether a running node with shards on its disk has been removed from the catalog. It must not join
 // again by itself, as it would have to forget them.
-func (f *catalogWatcher) wasRemoved(d *directory.Topology) bool {
+func (f *catalogWatcher) wasRemoved(d *topology.Topology) bool {
 	return f.c.opts.Disk != nil && f.last != nil && d.Self == 0 && shardCount(f.last, f.last.Self) > 0 && !f.c.leaving.Swap(true)
 }
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -57,7 +57,7 @@ func (g *group) spread() {
 }
 
 // lostShards returns the shards that have lost their data.
-func lostShards(d *directory.Topology) (shards []int) {
+func lostShards(d *topology.Topology) (shards []int) {
 	for i, p := range d.Assignments {
 		if p.LostAt != 0 {
 			shards = append(shards, i)
@@ -120,11 +120,11 @@ func handUnopened(t *testing.T) error {
 	from := g.leader()
 	to := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != from })]
 	d, at := from.Topology(), to.Topology().LocalMember()
-	shard := slices.IndexFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == d.Self })
+	shard := slices.IndexFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == d.Self })
 	to.stop()
-	to.o.Disk.(*memory).stored = []directory.IncarnationID{d.LocalMember().IncarnationID}
-	gift := []directory.StoredShard{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
-	if err := from.Cluster.Switchover(within(t), directory.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, gift, false, func(uint64) {}); err != nil {
+	to.o.Disk.(*memory).stored = []topology.IncarnationID{d.LocalMember().IncarnationID}
+	gift := []topology.StoredShard{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
+	if err := from.Cluster.Switchover(within(t), topology.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, gift, false, func(uint64) {}); err != nil {
 		return err
 	}
 	if gone := lostShards(g.start(to.o).Topology()); len(gone) > 0 {
@@ -142,7 +142,7 @@ func TestGivenUp(t *testing.T) {
 	number := n.Topology().Self
 	n.stop()
 	by := g.nodes[0]
-	g.wait("down", func() bool { return by.Topology().Member(number).State == directory.Down })
+	g.wait("down", func() bool { return by.Topology().Member(number).State == topology.Down })
 	g.wait("the end of its membership", func() bool { return by.Remove(within(t), number) == nil })
 	g.start(g.again(n, false))
 	g.oneCluster(3)
@@ -256,7 +256,7 @@ func TestGivenUpAlive(t *testing.T) {
 	}
 	number, disk := off.Topology().Self, off.o.Disk.(*memory)
 	g.cut(off, true)
-	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == directory.Down })
+	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == topology.Down })
 	g.wait("the end of its membership", func() bool { return g.leader().Remove(within(t), number) == nil })
 	g.cut(off, false)
 	g.wait("words about what to do", func() bool { return off.log.has("stop it, and start it again") })
@@ -322,7 +322,7 @@ func TestRecoverAtStart(t *testing.T) {
 	slices.SortFunc(g.nodes, func(a, b *node) int { // the one without a vote is the first
 		return slices.Index(was.Voters, a.Topology().Self) - slices.Index(was.Voters, b.Topology().Self)
 	})
-	ours := []directory.MemberNumber{g.nodes[0].Topology().Self, g.nodes[1].Topology().Self}
+	ours := []topology.MemberNumber{g.nodes[0].Topology().Self, g.nodes[1].Topology().Self}
 	left := []*node{newNode(g.nodes[0].o), newNode(g.nodes[1].o)}
 	for _, n := range g.nodes {
 		n.stop()
@@ -388,7 +388,7 @@ func TestRebuild(t *testing.T) {
 		t.Errorf("cluster %s was %s, %d recoveries of %s", now.ClusterID, was.ClusterID, r.Count, id)
 	}
 	for i, p := range now.Assignments {
-		if !p.Matches(directory.StoredShard{Epoch: was.Assignments[i].Epoch}) || p.Epoch <= was.Assignments[i].Epoch {
+		if !p.Matches(topology.StoredShard{Epoch: was.Assignments[i].Epoch}) || p.Epoch <= was.Assignments[i].Epoch {
 			t.Errorf("shard %d was %+v, is %+v", i, was.Assignments[i], p)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -256,6 +256,6 @@ func countWithVerb(n int) string {
 	return fmt.Sprintf("%d are", n)
 }
 
-func (c *Cluster) describe(m *directory.Member) string {
+func (c *Cluster) describe(m *topology.Member) string {
 	return fmt.Sprintf("%s at %s", m.Name, net.JoinHostPort(m.Host, strconv.Itoa(m.GossipPort)))
 }

@@ -5,21 +5,21 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/marks"
+	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
 // follower calls the hooks when the catalog has changed.
 type catalogWatcher struct {
 	c             *Cluster
 	hooks         *Hooks
-	last          *directory.Topology // the last one that the hooks got
-	settingsEpoch uint64              // their epoch
-	flushEpoch    *uint64             // that of the last flush of scripts, nil: not looked yet
+	last          *topology.Topology // the last one that the hooks got
+	settingsEpoch uint64             // their epoch
+	flushEpoch    *uint64            // that of the last flush of scripts, nil: not looked yet
 	// suspected are the members that the hooks were last told to be silent, and silent the addresses that the transport
 	// must not use.
-	suspected  map[directory.MemberNumber]bool
+	suspected  map[topology.MemberNumber]bool
 	markedDown map[string]bool
 	superseded bool // the hooks know
 }
@@ -28,13 +28,13 @@ type catalogWatcher struct {
 func (c *Cluster) Run(h Hooks) {
 	h.setDefaults()
 	f := &catalogWatcher{
-		c: c, hooks: &h, settingsEpoch: ^uint64(0), suspected: map[directory.MemberNumber]bool{}, markedDown: map[string]bool{},
+		c: c, hooks: &h, settingsEpoch: ^uint64(0), suspected: map[topology.MemberNumber]bool{}, markedDown: map[string]bool{},
 	}
 	f.poll()
 	c.hooks.Store(&h)
 	c.publishLease()
 	c.done.Go(f.run)
-	c.done.Go(func() { marks.RunLeader(c.ctx, RecoveryPoints{c}, c.opts.Logger) })
+	c.done.Go(func() { recovery.RunLeader(c.ctx, RecoveryPoints{c}, c.opts.Logger) })
 	if c.opts.Witness {
 		c.done.Go(func() { c.witnessLoop(h.Superseded) })
 	}
@@ -148,13 +148,13 @@ func (f *catalogWatcher) syncScriptFlush() {
 // judge decides which members are suspected to be down. On the data path the word of gossip or the catalog is
 // enough. For control messages only gossip counts, as a member needs them to come back. A member that has left
 // and has no shards is not suspected: it still answers what it was asked, and gets nothing more.
-func (f *catalogWatcher) updateSuspicion(d *directory.Topology) {
-	unresponsive, suspected := map[string]bool{}, map[directory.MemberNumber]bool{}
+func (f *catalogWatcher) updateSuspicion(d *topology.Topology) {
+	unresponsive, suspected := map[string]bool{}, map[topology.MemberNumber]bool{}
 	for i := range d.Members {
 		if m := &d.Members[i]; m.Number != d.Self {
 			down := f.c.nodes.unresponsive(m.ID)
 			drained := f.c.nodes.left(m.ID) && shardCount(d, m.Number) == 0
-			suspected[m.Number] = down && !drained || m.State == directory.Down
+			suspected[m.Number] = down && !drained || m.State == topology.Down
 			unresponsive[f.c.actorAddr(m)] = down
 		}
 	}
@@ -185,36 +185,36 @@ func (f *catalogWatcher) updateSuspicion(d *directory.Topology) {
 }
 
 // tell logs which members are down, and what was lost.
-func (f *catalogWatcher) logChanges(d *directory.Topology) {
+func (f *catalogWatcher) logChanges(d *topology.Topology) {
 	log := f.c.opts.Logger
 	for i := range d.Members {
 		m := &d.Members[i]
-		was := directory.Up
+		was := topology.Up
 		if f.last != nil {
 			if before := f.last.Member(m.Number); before != nil && before.ID == m.ID {
 				was = before.State
 			}
 		}
-		switch down := m.State == directory.Down; {
-		case down && was != directory.Down && shardCount(d, m.Number) == 0 && f.last != nil && shardCount(f.last, m.Number) > 0:
+		switch down := m.State == topology.Down; {
+		case down && was != topology.Down && shardCount(d, m.Number) == 0 && f.last != nil && shardCount(f.last, m.Number) > 0:
 			log.Warn("a node is down: others have its shards now", "node", m.Name, "shards", shardCount(f.last, m.Number))
-		case down && was != directory.Down && shardCount(d, m.Number) == 0:
+		case down && was != topology.Down && shardCount(d, m.Number) == 0:
 			log.Warn("a node is down: it has no shards", "node", m.Name)
-		case down && was != directory.Down && d.CanFailOver(m.Number):
+		case down && was != topology.Down && d.CanFailOver(m.Number):
 			log.Warn("a node is down: one that has a copy takes over its shards", "node", m.Name, "shards", shardCount(d, m.Number))
-		case down && was != directory.Down && m.DiskID != 0:
+		case down && was != topology.Down && m.DiskID != 0:
 			log.Warn("a node is down: its shards are served again when it is back, with the data that it has on its disk",
 				"node", m.Name, "shards", shardCount(d, m.Number))
-		case down && was != directory.Down:
+		case down && was != topology.Down:
 			log.Warn("a node is down: its shards are not served until it is back, or forgotten",
 				"node", m.Name, "shards", shardCount(d, m.Number), "action", fmt.Sprintf("`troupe cluster forget %s`", m.Name))
-		case !down && was == directory.Down:
+		case !down && was == topology.Down:
 			log.Warn("a node is up again", "node", m.Name)
 		}
 	}
 	f.logMembershipChanges(d)
 	f.logFailovers(d)
-	var known []directory.Loss
+	var known []topology.Loss
 	if f.last != nil {
 		known = f.last.Losses
 	}
@@ -222,8 +222,8 @@ func (f *catalogWatcher) logChanges(d *directory.Topology) {
 }
 
 // tellTaken logs the takeovers since the last directory.
-func (f *catalogWatcher) logFailovers(d *directory.Topology) {
-	name := func(n directory.MemberNumber) string {
+func (f *catalogWatcher) logFailovers(d *topology.Topology) {
+	name := func(n topology.MemberNumber) string {
 		if m := d.Member(n); m != nil {
 			return m.Name
 		}
@@ -238,19 +238,19 @@ func (f *catalogWatcher) logFailovers(d *directory.Topology) {
 }
 
 // tellMembers logs the changes of members since the last directory.
-func (f *catalogWatcher) logMembershipChanges(d *directory.Topology) {
+func (f *catalogWatcher) logMembershipChanges(d *topology.Topology) {
 	if f.last == nil {
 		return
 	}
 	log := f.c.opts.Logger
-	same := func(d *directory.Topology, m *directory.Member) bool {
+	same := func(d *topology.Topology, m *topology.Member) bool {
 		o := d.Member(m.Number)
 		return o != nil && o.ID == m.ID
 	}
 	for i := range f.last.Members {
 		switch m := &f.last.Members[i]; {
 		case same(d, m) || m.Number == f.last.Self:
-		case m.State == directory.Down || f.last.ClusterID != d.ClusterID: // the cluster was recovered
+		case m.State == topology.Down || f.last.ClusterID != d.ClusterID: // the cluster was recovered
 			log.Warn("a node that was down is no member any more", "node", m.Name)
 		default:
 			log.Warn("a node has left: its shards were handed over first", "node", m.Name)
@@ -263,7 +263,7 @@ func (f *catalogWatcher) logMembershipChanges(d *directory.Topology) {
 	}
 }
 
-func shardCount(d *directory.Topology, n directory.MemberNumber) (shards int) {
+func shardCount(d *topology.Topology, n topology.MemberNumber) (shards int) {
 	for _, p := range d.Assignments {
 		if p.Primary == n {
 			shards++

@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 	"github.com/troupedb/troupe/shard/wal"
 )
 
@@ -57,7 +57,7 @@ func ephemeralIdentity(cluster, name string) identity {
 // folder is the directory with a node's identity and log. Its zero value is memory.
 type nodeDir struct {
 	dir  string
-	lock *disk.OS // locked, so that no other process can use the directory
+	lock *vfs.OS // locked, so that no other process can use the directory
 	log  *wal.Log
 	// forgets: the next process is to begin without the log.
 	dropLogOnClose atomic.Bool
@@ -68,12 +68,12 @@ type nodeDir struct {
 func openNodeDir(o *Options) (id identity, h *nodeDir, err error) {
 	if o.Dir == "" {
 		h = &nodeDir{}
-		h.log, err = wal.Open(disk.NewMemory(), wal.Options{})
+		h.log, err = wal.Open(vfs.NewMemory(), wal.Options{})
 		return ephemeralIdentity(o.Cluster, o.Name), h, err
 	}
 	h = &nodeDir{dir: o.Dir}
-	h.lock, err = disk.OpenOS(filepath.Join(o.Dir, logDir))
-	if errors.Is(err, disk.ErrInUse) {
+	h.lock, err = vfs.OpenOS(filepath.Join(o.Dir, logDir))
+	if errors.Is(err, vfs.ErrInUse) {
 		return id, nil, fmt.Errorf("--dir %s is in use by another node: give each node its own --dir", o.Dir)
 	}
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 func TestFoundAlone(t *testing.T) {
@@ -236,7 +236,7 @@ func TestStartFails(t *testing.T) {
 		{"give another one with --gossip-port", func(o *Options) { o.GossipPort = n.GossipPort }},
 		{"give each node its own", func(o *Options) { o.Dir = n.Dir }},
 		{"--bootstrap-expect needs --join", func(o *Options) { o.Join, o.Expect = nil, 2 }},
-		{"1 to 1023 nodes", func(o *Options) { o.Expect = directory.MaxMembers + 1 }},
+		{"1 to 1023 nodes", func(o *Options) { o.Expect = topology.MaxMembers + 1 }},
 		{"0 shards", func(o *Options) { o.Shards = 0 }},
 	} {
 		o := g.joiner()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard/replica"
+	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 const (
@@ -118,7 +118,7 @@ func (l *leader) leads(term uint64) bool {
 }
 
 // status is that of the replica, which a node has once it knows of a cluster.
-func (l *leader) status() (st replica.Status) {
+func (l *leader) status() (st consensus.Status) {
 	if r := l.c.raft(); r != nil {
 		st = r.Status()
 	}
@@ -226,26 +226,26 @@ func (l *leader) execute(a catalog.Action) {
 // change changes the voters and learners of the catalog's group.
 func (l *leader) changeConf(a catalog.ConfChange) {
 	st := l.c.raft().Status()
-	kind := replica.Remove
+	kind := consensus.Remove
 	switch {
 	case a.Kind == catalog.AddVoter:
-		kind = replica.Promote
+		kind = consensus.Promote
 	case a.Kind == catalog.AddLearner && st.Conf.IsVoter(a.RaftID):
-		kind = replica.Demote
+		kind = consensus.Demote
 	case a.Kind == catalog.AddLearner:
-		kind = replica.AddLearner
+		kind = consensus.AddLearner
 	}
 	l.c.done.Go(func() {
 		ctx, cancel := context.WithTimeout(l.c.ctx, proposeTimeout)
 		defer cancel()
-		if err := l.c.raft().ChangeConf(ctx, replica.Change{Kind: kind, ID: a.RaftID}); err != nil {
+		if err := l.c.raft().ChangeConf(ctx, consensus.Change{Kind: kind, ID: a.RaftID}); err != nil {
 			l.c.opts.Logger.Debug("the catalog's group was not changed", "change", a.String(), "error", err)
 		}
 	})
 }
 
 // view returns what this node knows as the leader. The caller holds the mutex of the reports.
-func (c *Cluster) leaderView(st *replica.Status) catalog.View {
+func (c *Cluster) leaderView(st *consensus.Status) catalog.View {
 	return catalog.View{
 		Now: c.now(), At: time.Now().UnixMilli(), Raft: raftView(st), Loads: &c.reports.loads,
 		Alive: func(id string) bool { return id == c.id.ID || c.nodes.alive(id) },
@@ -257,7 +257,7 @@ func (c *Cluster) leaderView(st *replica.Status) catalog.View {
 	}
 }
 
-func raftView(st *replica.Status) catalog.Raft {
+func raftView(st *consensus.Status) catalog.Raft {
 	r := catalog.Raft{Self: st.ID, Commit: st.Commit, Pending: st.Conf.Joint()}
 	r.Peers = append(r.Peers, catalog.Peer{ID: st.ID, Voter: st.Conf.IsVoter(st.ID), Active: true, Match: st.Last})
 	for _, p := range st.Peers {

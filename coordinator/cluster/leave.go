@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -102,8 +102,8 @@ func (c leaver) markLeaving(ctx context.Context) error {
 // mustStay tells whether all members are leaving, and this is the first of them that have shards.
 func (c leaver) mustStay() bool {
 	d := c.store.topology()
-	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
-		return m.AcceptsShards() || m.State == directory.Leaving && m.Number < d.Self && shardCount(d, m.Number) > 0
+	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
+		return m.AcceptsShards() || m.State == topology.Leaving && m.Number < d.Self && shardCount(d, m.Number) > 0
 	})
 }
 
@@ -125,7 +125,7 @@ func (c leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 		if c.hasLease() {
 			leasedAt = time.Now()
 		}
-		if slices.ContainsFunc(c.store.topology().Assignments, func(p directory.Assignment) bool { return p.MoveTarget != 0 }) || c.ShardCount() == 0 {
+		if slices.ContainsFunc(c.store.topology().Assignments, func(p topology.Assignment) bool { return p.MoveTarget != 0 }) || c.ShardCount() == 0 {
 			movedAt = time.Now()
 		}
 		switch {
@@ -144,15 +144,15 @@ func (c leaver) cancelIfStuck(ctx context.Context, cancel context.CancelCauseFun
 // If it keeps the data of all, so do those count that have shards.
 func (c leaver) noMemberRemains(countDown bool) bool {
 	d := c.store.topology()
-	return !slices.ContainsFunc(d.Members, func(m directory.Member) bool {
+	return !slices.ContainsFunc(d.Members, func(m topology.Member) bool {
 		switch {
 		case m.Number == d.Self || m.Witness || c.nodes.left(m.ID):
 			return false
 		case c.opts.Disk != nil:
-			return m.State == directory.Up && c.nodes.alive(m.ID)
+			return m.State == topology.Up && c.nodes.alive(m.ID)
 		}
-		return m.State == directory.Up || m.State == directory.Down && countDown ||
-			m.State == directory.Leaving && c.savesData && shardCount(d, m.Number) > 0
+		return m.State == topology.Up || m.State == topology.Down && countDown ||
+			m.State == topology.Leaving && c.savesData && shardCount(d, m.Number) > 0
 	})
 }
 
@@ -182,7 +182,7 @@ func (c *Cluster) ShardCount() (n int) {
 }
 
 // Drain makes a member give its shards to the others.
-func (c *Cluster) Drain(ctx context.Context, n directory.MemberNumber) error {
+func (c *Cluster) Drain(ctx context.Context, n topology.MemberNumber) error {
 	m, err := c.memberID(n)
 	if err != nil {
 		return err
@@ -193,7 +193,7 @@ func (c *Cluster) Drain(ctx context.Context, n directory.MemberNumber) error {
 
 // Forget ends the membership of a member that is down. Its shards open elsewhere,
 // empty.
-func (c *Cluster) Remove(ctx context.Context, n directory.MemberNumber) error {
+func (c *Cluster) Remove(ctx context.Context, n topology.MemberNumber) error {
 	id, err := c.memberID(n)
 	if err != nil {
 		return err
@@ -226,7 +226,7 @@ func (c *Cluster) Remove(ctx context.Context, n directory.MemberNumber) error {
 var errReducesReplication = errors.New("the node has fewer copies than the shard has now: move it when `troupe cluster status` shows that the node's are in sync")
 
 // Move begins to move a shard. It waits a few seconds for the copies of a member that has just come.
-func (c *Cluster) Move(ctx context.Context, shard int, to directory.MemberNumber) error {
+func (c *Cluster) Move(ctx context.Context, shard int, to topology.MemberNumber) error {
 	id, err := c.memberID(to)
 	if err != nil {
 		return err
@@ -289,7 +289,7 @@ func (c *Cluster) Script(sha string) (body string, ok bool) {
 	return body, ok
 }
 
-func (c *Cluster) memberID(n directory.MemberNumber) (id string, err error) {
+func (c *Cluster) memberID(n topology.MemberNumber) (id string, err error) {
 	c.store.read(func(s *catalog.State) {
 		if m := s.ByNumber(n); m != nil {
 			id = m.ID

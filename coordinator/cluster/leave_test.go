@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -122,7 +122,7 @@ func TestDrain(t *testing.T) {
 	}
 	g.all("an empty node", func(n *node) bool {
 		d := n.Topology()
-		return shardCount(d, 1) == 0 && d.Member(1).State == directory.Leaving && !slices.Contains(d.Voters, 1)
+		return shardCount(d, 1) == 0 && d.Member(1).State == topology.Leaving && !slices.Contains(d.Voters, 1)
 	})
 	if !g.nodes[0].serves() {
 		t.Error("a node that is drained serves its clients no more")
@@ -142,7 +142,7 @@ func TestForget(t *testing.T) {
 	}
 	was := g.nodes[0].id
 	g.nodes[0].stop()
-	g.wait("down", func() bool { return by.Topology().Member(1).State == directory.Down })
+	g.wait("down", func() bool { return by.Topology().Member(1).State == topology.Down })
 	g.wait("the end of its membership", func() bool { // while the others are up, which an election may hide
 		err := by.Remove(within(t), 1)
 		if err != nil && !errors.Is(err, catalog.NoEligibleMember) {
@@ -174,7 +174,7 @@ func TestForgottenComesBack(t *testing.T) {
 	g.cut(cut, true)
 	for _, n := range g.nodes {
 		if n != cut {
-			g.wait("down", func() bool { return n.Topology().Member(number).State == directory.Down })
+			g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
 		}
 	}
 	g.wait("no leader at the node that is cut off", func() bool { return cut.raft().Status().Leader == 0 })

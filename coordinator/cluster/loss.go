@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -20,7 +20,7 @@ func (c *Cluster) AcknowledgeLoss(ctx context.Context, through uint64) error {
 }
 
 // logLosses logs the losses that are new in current, and those that were acknowledged since before.
-func (c *Cluster) logLosses(before, current []directory.Loss) {
+func (c *Cluster) logLosses(before, current []topology.Loss) {
 	for _, loss := range current {
 		if !slices.Contains(before, loss) {
 			c.opts.Logger.Error("data was lost", "id", loss.ID, "kind", loss.Kind.String(), "node", loss.Node,

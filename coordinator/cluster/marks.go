@@ -6,11 +6,11 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/marks"
+	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
 // Marks is a Cluster as a marks.Cluster.
@@ -31,7 +31,7 @@ func (m RecoveryPoints) SetPoint(ctx context.Context, next catalog.RecoveryPoint
 }
 
 // Led implements marks.Cluster.
-func (m RecoveryPoints) LeaderTopology() *directory.Topology {
+func (m RecoveryPoints) LeaderTopology() *topology.Topology {
 	if !m.Cluster.store.raftStatus().IsLeader {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (m RecoveryPoints) LeaderTopology() *directory.Topology {
 }
 
 // Ask implements marks.Cluster.
-func (m RecoveryPoints) Send(ctx context.Context, to *directory.Member, r marks.Request) (a marks.Response, err error) {
+func (m RecoveryPoints) Send(ctx context.Context, to *topology.Member, r recovery.Request) (a recovery.Response, err error) {
 	if to.ID == m.Cluster.store.self {
 		return m.handleLocally(ctx, r)
 	}
@@ -53,16 +53,16 @@ func (m RecoveryPoints) Send(ctx context.Context, to *directory.Member, r marks.
 	return a, err
 }
 
-func (m RecoveryPoints) handleLocally(ctx context.Context, r marks.Request) (marks.Response, error) {
+func (m RecoveryPoints) handleLocally(ctx context.Context, r recovery.Request) (recovery.Response, error) {
 	if hooks := m.Cluster.hooks.Load(); hooks != nil && hooks.RecoveryPoint != nil {
 		return hooks.RecoveryPoint(ctx, r)
 	}
-	return marks.Response{}, errNoRecoveryPoints
+	return recovery.Response{}, errNoRecoveryPoints
 }
 
 // asked answers the leader.
 func (m RecoveryPoints) handleRequest(ctx context.Context, _ transport.From, payload []byte) ([]byte, error) {
-	var r marks.Request
+	var r recovery.Request
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, errMalformed
 	}

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
@@ -89,8 +89,8 @@ func (d *decoder) below(limit int) int {
 	return int(v)
 }
 
-func (d *decoder) member() directory.MemberNumber {
-	return directory.MemberNumber(d.below(directory.MaxMembers + 1))
+func (d *decoder) member() topology.MemberNumber {
+	return topology.MemberNumber(d.below(topology.MaxMembers + 1))
 }
 
 func (d *decoder) text(limit int) string {
@@ -246,7 +246,7 @@ func (r *Report) encode() []byte {
 
 func parseReport(b []byte) (r Report, err error) {
 	d := decoder{b: b}
-	for range d.below(directory.MaxMembers + 1) {
+	for range d.below(topology.MaxMembers + 1) {
 		r.Heartbeats = append(r.Heartbeats, HeartbeatAge{d.member(), d.count(), d.text(maxStallText)})
 	}
 	for range d.below(catalog.MaxShards + 1) {

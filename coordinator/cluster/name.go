@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
 )
@@ -71,7 +71,7 @@ func (c *Cluster) isRunning(ctx context.Context, addr string, incarnation uint64
 // asks for. It returns catalog.NameTaken if another process has it and answers, or an error that says what the
 // node has to wait for. If the node has the port of the last process, on the same machine, that has ended.
 func (c *Cluster) checkNameAvailable(ctx context.Context, join *troupev1.CatalogJoin) error {
-	var existing directory.Member
+	var existing topology.Member
 	joiner := join.GetMember()
 	c.store.read(func(s *catalog.State) {
 		if m := s.ByID(string(joiner.GetId())); m != nil {

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
@@ -165,7 +165,7 @@ func (p *addressBook) raftAddr(raftID uint64) string {
 
 // actorAddr returns the address for control messages to a member. Gossip knows it before the catalog, which may
 // have that of an earlier process.
-func (c *Cluster) actorAddr(m *directory.Member) string {
+func (c *Cluster) actorAddr(m *topology.Member) string {
 	host, port := m.Host, m.ActorPort
 	if node, ok := c.nodes.lookup(m.ID); ok && node.Status == membership.Alive && node.Incarnation != m.Incarnation {
 		port = node.ActorPort

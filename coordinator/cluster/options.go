@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/coordinator/marks"
+	"github.com/troupedb/troupe/coordinator/recovery"
 )
 
 // Options are the options of Start.
@@ -29,7 +29,7 @@ type Options struct {
 	// The node listens on ClientPort, SlotsPort and StreamPort already. For the others, 0 is the next free port
 	// from the usual one on.
 	ClientPort, PeerPort, GossipPort, ActorPort int
-	directory.Endpoints
+	topology.Endpoints
 	// Commands has the numbers of the commands that the node knows, see command.Table.Numbers.
 	Commands string
 	Storage
@@ -64,7 +64,7 @@ type Disk interface {
 	// ID is the random number of the folder with the data, so that an empty one is told from it; not 0.
 	ID() uint64
 	// Kept returns what is there now, at most one of each shard.
-	StoredShards() []directory.StoredShard
+	StoredShards() []topology.StoredShard
 	// SetAside moves everything out of the way, as the cluster has given it up, and returns where to. From then on
 	// the disk is another one, which is empty. It is called before the node has shards.
 	MoveAside() (where string, err error)
@@ -74,7 +74,7 @@ type Disk interface {
 	Truncate(position uint64) error
 	// Handed adds shards to what is kept, under these epochs, as far as the disk has them in the copy of a process that has handed
 	// them over. It is called before the node has shards.
-	ClaimSwitchoverShards(by directory.IncarnationID, epochs map[int]uint64) error
+	ClaimSwitchoverShards(by topology.IncarnationID, epochs map[int]uint64) error
 }
 
 // Founding is what a cluster has that this node founds.
@@ -109,9 +109,9 @@ func (f *BootstrapOptions) extraSettings() []string {
 type Hooks struct {
 	// Follow gets a newer directory; it may miss some between. The leader and the voters in it may be out of
 	// date: see Cluster.Directory.
-	TopologyChanged func(*directory.Topology)
+	TopologyChanged func(*topology.Topology)
 	// Suspect gets whether a member is suspected to be down.
-	Suspect func(n directory.MemberNumber, suspected bool)
+	Suspect func(n topology.MemberNumber, suspected bool)
 	// Serve gets the time until which the node may serve its shards, by clock.Now.
 	LeaseChanged func(until time.Duration)
 	// Loads returns the sizes of this node's shards, Moves how far its moves of shards to others have come.
@@ -132,16 +132,16 @@ type Hooks struct {
 	// wait for the end of the node's sagas.
 	BeforeLeave func()
 	// Mark answers the catalog's leader while that makes a mark. Calls may overlap.
-	RecoveryPoint func(context.Context, marks.Request) (marks.Response, error)
+	RecoveryPoint func(context.Context, recovery.Request) (recovery.Response, error)
 }
 
 // complete replaces nil by functions that do nothing.
 func (h *Hooks) setDefaults() {
 	if h.TopologyChanged == nil {
-		h.TopologyChanged = func(*directory.Topology) {}
+		h.TopologyChanged = func(*topology.Topology) {}
 	}
 	if h.Suspect == nil {
-		h.Suspect = func(directory.MemberNumber, bool) {}
+		h.Suspect = func(topology.MemberNumber, bool) {}
 	}
 	if h.LeaseChanged == nil {
 		h.LeaseChanged = func(time.Duration) {}
@@ -185,8 +185,8 @@ func (o *Options) check() error {
 	switch {
 	case o.Expect > 0 && len(o.Join) == 0:
 		return errExpect
-	case o.Expect < 0 || o.Expect > directory.MaxMembers:
-		return fmt.Errorf("--bootstrap-expect %d: a cluster has 1 to %d nodes", o.Expect, directory.MaxMembers)
+	case o.Expect < 0 || o.Expect > topology.MaxMembers:
+		return fmt.Errorf("--bootstrap-expect %d: a cluster has 1 to %d nodes", o.Expect, topology.MaxMembers)
 	}
 	if o.Shards < 1 || o.Shards > catalog.MaxShards {
 		return fmt.Errorf("%d shards: a cluster has 1 to %d", o.Shards, catalog.MaxShards)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/coordinator/consensus"
 	troupev1 "github.com/troupedb/troupe/proto/troupe/v1"
-	"github.com/troupedb/troupe/shard/replica"
 )
 
 const (
@@ -97,7 +97,7 @@ func (c *Cluster) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog
 	case r := <-wait:
 		return r, nil
 	default:
-		return catalog.Result{}, replica.ErrUnknown // the entry came with a snapshot
+		return catalog.Result{}, consensus.ErrUnknown // the entry came with a snapshot
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -17,7 +17,7 @@ func ownsAll(n *node, members ...string) bool {
 		return false
 	}
 	for _, m := range d.Members {
-		if !slices.Contains(members, m.Name) || m.State != directory.Up {
+		if !slices.Contains(members, m.Name) || m.State != topology.Up {
 			return false
 		}
 	}

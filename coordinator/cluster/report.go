@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/placement"
@@ -29,7 +29,7 @@ type Report struct {
 
 // Heard is how long ago, in milliseconds, a member's last heartbeat came.
 type HeartbeatAge struct {
-	Member directory.MemberNumber
+	Member topology.MemberNumber
 	Age    int64
 	Stall  string // The Stall.What of that heartbeat.
 }
@@ -76,7 +76,7 @@ func (c *Cluster) recordHeartbeat(s *catalog.State, from transport.From, h *hear
 		return
 	}
 	c.reports.loads.Report(s, from.ID, from.Incarnation, h.loads)
-	if len(c.reports.heartbeats) > len(s.Members())+directory.MaxMembers {
+	if len(c.reports.heartbeats) > len(s.Members())+topology.MaxMembers {
 		maps.DeleteFunc(c.reports.heartbeats, func(id string, _ lastHeartbeat) bool { return s.ByID(id) == nil })
 	}
 	c.reports.heartbeats[from.ID] = lastHeartbeat{from.Incarnation, c.now(), h.moves, h.maxClusterVersion, h.stall}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -46,7 +46,7 @@ func (c *Cluster) BeginGracefulRestart(parent context.Context) error {
 
 // Alone tells whether no other member that can have shards is up and stays so.
 func (c *Cluster) IsLastMember() bool {
-	return !slices.ContainsFunc(c.store.topology().Members, func(m directory.Member) bool {
+	return !slices.ContainsFunc(c.store.topology().Members, func(m topology.Member) bool {
 		return m.ID != c.id.ID && m.AcceptsShards() && c.nodes.alive(m.ID)
 	})
 }

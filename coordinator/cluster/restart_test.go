@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -207,8 +207,8 @@ func TestLostData(t *testing.T) {
 		g.wait("what is shared", func() bool { r := m.leaderReport(); return r.Keys[11] == 111 })
 	}
 	g.start(g.again(n, false))
-	primary := func(d *directory.Topology, lost bool) bool {
-		return slices.IndexFunc(d.Assignments, func(p directory.Assignment) bool { return (p.LostKeys > 0 && p.LostAt > 0) != lost }) < 0
+	primary := func(d *topology.Topology, lost bool) bool {
+		return slices.IndexFunc(d.Assignments, func(p topology.Assignment) bool { return (p.LostKeys > 0 && p.LostAt > 0) != lost }) < 0
 	}
 	g.all("the loss", func(m *node) bool { return primary(m.Topology(), true) })
 	for _, m := range g.up() {

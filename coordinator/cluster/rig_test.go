@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/clock"
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/system"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -107,7 +107,7 @@ type node struct {
 	epochs    []uint64
 	until     time.Duration
 	settings  map[string]string
-	suspected map[directory.MemberNumber]bool
+	suspected map[topology.MemberNumber]bool
 	loads     []catalog.ShardLoad
 	moves     []Move
 	deposed   bool
@@ -134,7 +134,7 @@ func boot(ctx context.Context, t testing.TB, o Options) (*node, error) {
 }
 
 func newNode(o Options) *node {
-	return &node{o: o, log: &logs{}, settings: map[string]string{}, suspected: map[directory.MemberNumber]bool{}}
+	return &node{o: o, log: &logs{}, settings: map[string]string{}, suspected: map[topology.MemberNumber]bool{}}
 }
 
 func (n *node) boot(ctx context.Context) (err error) {
@@ -151,7 +151,7 @@ func (n *node) boot(ctx context.Context) (err error) {
 // watch are hooks that note what they are told.
 func (n *node) watch() Hooks {
 	return Hooks{
-		TopologyChanged: func(d *directory.Topology) {
+		TopologyChanged: func(d *topology.Topology) {
 			if disk, ok := n.o.Disk.(*memory); ok {
 				disk.follow(d)
 			}
@@ -159,7 +159,7 @@ func (n *node) watch() Hooks {
 			defer n.mu.Unlock()
 			n.epochs = append(n.epochs, d.Epoch)
 		},
-		Suspect: func(m directory.MemberNumber, suspected bool) {
+		Suspect: func(m topology.MemberNumber, suspected bool) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.suspected[m] = suspected

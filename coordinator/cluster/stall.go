@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard/replica"
+	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 // maxStallText bounds Stall.What in messages.
@@ -28,7 +28,7 @@ func (c *Cluster) givesUpLease() bool {
 
 // resignIfStalled transfers the leadership of a stalled node to the voter with the longest log, so that a healthy node
 // carries out the failover and raises the alerts. It tries once per proposePatience.
-func (l *leader) resignIfStalled(st *replica.Status) {
+func (l *leader) resignIfStalled(st *consensus.Status) {
 	now := l.c.now()
 	if now < l.nextResignation || !l.c.givesUpLease() {
 		return

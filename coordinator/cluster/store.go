@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard/replica"
+	"github.com/troupedb/troupe/coordinator/consensus"
 )
 
 // store is this node's replica of the catalog's state, for readers on other
@@ -19,8 +19,8 @@ type store struct {
 	state   *catalog.State
 	machine catalog.Machine
 	waiters map[uint64]chan catalog.Result // by request
-	slots   *directory.Slots
-	status  replica.Status
+	slots   *topology.Slots
+	status  consensus.Status
 	// next is the identity of the cluster that this node follows while its state has not come yet, else "".
 	nextClusterID string
 	changed       chan struct{} // has an element if something has changed
@@ -75,7 +75,7 @@ func (s *store) wake() {
 }
 
 // begin sets the replica's first status.
-func (s *store) initStatus(st replica.Status) {
+func (s *store) initStatus(st consensus.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.status.ID == 0 {
@@ -84,7 +84,7 @@ func (s *store) initStatus(st replica.Status) {
 }
 
 // observe takes the replica's new status.
-func (s *store) setStatus(st replica.Status) {
+func (s *store) setStatus(st consensus.Status) {
 	s.mu.Lock()
 	s.status = st
 	s.mu.Unlock()
@@ -95,14 +95,14 @@ func (s *store) setStatus(st replica.Status) {
 func (s *store) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	*s.state, s.status = *catalog.New(), replica.Status{}
+	*s.state, s.status = *catalog.New(), consensus.Status{}
 }
 
 // follow makes this the store of the cluster with this identity. Until its state comes, the old one stays.
 func (s *store) switchCluster(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.nextClusterID, s.status = id, replica.Status{}
+	s.nextClusterID, s.status = id, consensus.Status{}
 }
 
 // cluster returns the cluster's identity and name, "" before there is one.
@@ -124,7 +124,7 @@ func (s *store) origin() (id string, r membership.Recovery) {
 }
 
 // group returns the replica's newest status.
-func (s *store) raftStatus() replica.Status {
+func (s *store) raftStatus() consensus.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.status
@@ -160,14 +160,14 @@ func (s *store) mutate(f func(*catalog.State)) {
 
 // directory returns the state as a directory, nil before there is a cluster. The leader and the voters are the
 // present ones, which change without the catalog's epoch.
-func (s *store) topology() *directory.Topology {
+func (s *store) topology() *topology.Topology {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state.Shards() == 0 {
 		return nil
 	}
 	if s.slots == nil {
-		s.slots = directory.EvenSlots(s.state.Shards())
+		s.slots = topology.EvenSlots(s.state.Shards())
 	}
 	return s.state.Topology(s.slots, s.self, s.status.Leader, s.status.Conf.Voters)
 }

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
@@ -13,19 +13,19 @@ type PendingNode struct{ c *Cluster }
 
 // Directory returns the catalog as the node's last process knew it, nil: it knew none. If that is lost, it has what can be
 // told from the disk.
-func (w PendingNode) Topology() *directory.Topology {
+func (w PendingNode) Topology() *topology.Topology {
 	if !w.c.isOrphan() {
 		return w.c.Topology()
 	}
 	me := w.c.selfMember().Member
 	me.Number = 1
-	d := &directory.Topology{
-		Slots: directory.EvenSlots(w.c.id.Shards), ClusterID: w.c.id.Cluster, ClusterName: w.c.opts.Cluster, Self: me.Number,
-		Members: []directory.Member{me}, Assignments: make([]directory.Assignment, w.c.id.Shards),
+	d := &topology.Topology{
+		Slots: topology.EvenSlots(w.c.id.Shards), ClusterID: w.c.id.Cluster, ClusterName: w.c.opts.Cluster, Self: me.Number,
+		Members: []topology.Member{me}, Assignments: make([]topology.Assignment, w.c.id.Shards),
 	}
 	for _, k := range w.c.storedShards() {
 		if k.Shard < len(d.Assignments) {
-			d.Assignments[k.Shard] = directory.Assignment{Primary: me.Number, Epoch: k.Epoch}
+			d.Assignments[k.Shard] = topology.Assignment{Primary: me.Number, Epoch: k.Epoch}
 		}
 	}
 	return d

@@ -3,8 +3,8 @@ package cluster
 import (
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/membership"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // A witness has a vote and no data. With two other nodes either of these may die: the witness and the one that is left are most
@@ -52,7 +52,7 @@ func (c *Cluster) dataNodeStatus() (alive, left bool) {
 }
 
 // Witnessed tells whether there is a witness.
-func HasWitness(d *directory.Topology) bool {
+func HasWitness(d *topology.Topology) bool {
 	for i := range d.Members {
 		if d.Members[i].Witness {
 			return true

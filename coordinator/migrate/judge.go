@@ -1,6 +1,6 @@
 package migrate
 
-import "github.com/troupedb/troupe/actors/directory"
+import "github.com/troupedb/troupe/actors/topology"
 
 // Verdict is the outcome of a move.
 type Outcome uint8
@@ -27,7 +27,7 @@ func (v Outcome) String() string { return outcomeNames[v] }
 // Judge tells what has become of a move, from the shard's assignment when it began and the one now. The epoch grows by
 // one with each change of the owner and each loss of the data, and the assignment names the move that has brought the
 // data. The caller may skip assignments but must not go back to older ones.
-func OutcomeOf(initial, current directory.Assignment) Outcome {
+func OutcomeOf(initial, current topology.Assignment) Outcome {
 	switch {
 	case current.Epoch == initial.Epoch && current.MoveID == initial.MoveID:
 		return Undecided

@@ -6,36 +6,36 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // moving is where the shard of these tests is, committed and aborted where it is
 // afterwards.
 var (
-	moving    = directory.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7, LostAt: 3}
-	committed = directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7, LostAt: 3}
-	aborted   = directory.Assignment{Primary: 1, Epoch: 5, LostAt: 3}
+	moving    = topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7, LostAt: 3}
+	committed = topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7, LostAt: 3}
+	aborted   = topology.Assignment{Primary: 1, Epoch: 5, LostAt: 3}
 )
 
 func TestJudge(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		now  directory.Assignment
+		now  topology.Assignment
 		want Outcome
 	}{
 		{"the same", moving, Undecided},
 		{"committed", committed, Committed},
-		{"committed, and moving on", directory.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 9, SourceMoveID: 7}, Committed},
+		{"committed, and moving on", topology.Assignment{Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 9, SourceMoveID: 7}, Committed},
 		{"aborted", aborted, Aborted},
-		{"aborted, and another move begun", directory.Assignment{Primary: 1, Epoch: 5, MoveTarget: 3, MoveID: 9, LostAt: 3}, Aborted},
-		{"the source's process is gone", directory.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Superseded},
-		{"the source is forgotten, the target gets it empty", directory.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Superseded},
-		{"the same, and no keys were lost this time", directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3}, Superseded},
-		{"the target takes over from the source, of which it has a copy", directory.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Superseded},
-		{"the target had a copy", directory.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, SwitchedOver},
-		{"the source is forgotten, somebody gets it", directory.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Superseded},
-		{"long ago", directory.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Superseded},
+		{"aborted, and another move begun", topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 3, MoveID: 9, LostAt: 3}, Aborted},
+		{"the source's process is gone", topology.Assignment{Primary: 1, Epoch: 6, LostAt: 99}, Superseded},
+		{"the source is forgotten, the target gets it empty", topology.Assignment{Primary: 2, Epoch: 6, LostAt: 99}, Superseded},
+		{"the same, and no keys were lost this time", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, LostAt: 3}, Superseded},
+		{"the target takes over from the source, of which it has a copy", topology.Assignment{Primary: 2, Epoch: 6, PromotedFrom: 4}, Superseded},
+		{"the target had a copy", topology.Assignment{Primary: 2, Epoch: 6, SinceEpoch: 6, SourceMoveID: 8, PromotedFrom: 4}, SwitchedOver},
+		{"the source is forgotten, somebody gets it", topology.Assignment{Primary: 3, Epoch: 6, LostAt: 3}, Superseded},
+		{"long ago", topology.Assignment{Primary: 2, Epoch: 9, LostAt: 3}, Superseded},
 	} {
 		if got := OutcomeOf(moving, c.now); got != c.want {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
@@ -170,7 +170,7 @@ func TestSourceGivesUp(t *testing.T) {
 	}
 
 	s = begin()
-	expect(t, "gone", s.Assigned(directory.Assignment{Primary: 3, Epoch: 8}, 5), "Drop")
+	expect(t, "gone", s.Assigned(topology.Assignment{Primary: 3, Epoch: 8}, 5), "Drop")
 }
 
 // More changes than are sent hold the shard's clients back for moments; so they do at last
@@ -241,7 +241,7 @@ func TestTarget(t *testing.T) {
 }
 
 func TestTargetDiscards(t *testing.T) {
-	for _, p := range []directory.Assignment{aborted, {Primary: 2, Epoch: 6, LostAt: 99}, {Primary: 3, Epoch: 9}} {
+	for _, p := range []topology.Assignment{aborted, {Primary: 2, Epoch: 6, LostAt: 99}, {Primary: 3, Epoch: 9}} {
 		g := NewTarget(0, moving)
 		g.Begin()
 		g.Frame(frame(FrameChunk, 0))

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
@@ -26,8 +26,8 @@ type world struct {
 	run   []engine.Handler
 	nodes [3]*node // by number, from 1 on
 
-	assigned  directory.Assignment
-	versions  []directory.Assignment // each assignment there was
+	assigned  topology.Assignment
+	versions  []topology.Assignment // each assignment there was
 	proposals []func()
 	flying    []flight
 	calm      bool // nothing goes wrong any more
@@ -42,7 +42,7 @@ type world struct {
 
 // node is one process.
 type node struct {
-	number directory.MemberNumber
+	number topology.MemberNumber
 	e      *engine.Engine
 	source *Source
 	target *Target
@@ -52,16 +52,16 @@ type node struct {
 }
 
 type flight struct {
-	to    directory.MemberNumber
+	to    topology.MemberNumber
 	bytes []byte
 }
 
 func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Handler) *world {
 	w := &world{t: t, rand: rng.New(seed), table: table, run: run, model: map[string]string{}}
-	w.assigned = directory.Assignment{Primary: 1, Epoch: 1}
-	w.versions = []directory.Assignment{w.assigned}
+	w.assigned = topology.Assignment{Primary: 1, Epoch: 1}
+	w.versions = []topology.Assignment{w.assigned}
 	for n := range 2 {
-		w.nodes[n+1] = &node{number: directory.MemberNumber(n + 1), seen: -1}
+		w.nodes[n+1] = &node{number: topology.MemberNumber(n + 1), seen: -1}
 		w.boot(w.nodes[n+1])
 	}
 	return w
@@ -85,7 +85,7 @@ func (w *world) boot(n *node) {
 
 // The catalog.
 
-func (w *world) changed(p directory.Assignment) {
+func (w *world) changed(p topology.Assignment) {
 	w.assigned = p
 	w.versions = append(w.versions, p)
 }
@@ -180,7 +180,7 @@ func (w *world) learn(n *node, version int) {
 }
 
 // reopen opens a shard that is empty because a process was lost.
-func (w *world) reopen(n *node, p directory.Assignment) {
+func (w *world) reopen(n *node, p topology.Assignment) {
 	if n.e.Closed() {
 		n.e.Open(p.Epoch)
 	}
@@ -205,7 +205,7 @@ func (w *world) carry(n *node, actions []Action) {
 	}
 }
 
-func (w *world) send(to directory.MemberNumber, bytes []byte) {
+func (w *world) send(to topology.MemberNumber, bytes []byte) {
 	if w.cut || !w.calm && w.rand.Intn(8) == 0 {
 		return
 	}

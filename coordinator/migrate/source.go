@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // Source is the end of a move at the node that owns the shard.
 type Source struct {
 	shard   int
-	initial directory.Assignment
+	initial topology.Assignment
 	phase   phase
 	actions []Action
 
@@ -57,7 +57,7 @@ var phaseNames = [...]string{"copying", "sealed", "deciding", "aborting", "over"
 
 // NewSource returns the source of the move that the shard's assignment names. Times are
 // of a monotonic clock, in milliseconds.
-func NewSource(shard int, assignment directory.Assignment, now int64) *Source {
+func NewSource(shard int, assignment topology.Assignment, now int64) *Source {
 	return &Source{
 		shard: shard, initial: assignment,
 		exportState: exportState{scanIdleSince: math.MaxInt64}, sendWindow: sendWindow{sentAt: now, ackedAt: now},
@@ -81,7 +81,7 @@ func (s *Source) Move() uint64 { return s.initial.MoveID }
 type Status struct {
 	Shard       int
 	Move        uint64
-	To          directory.MemberNumber
+	To          topology.MemberNumber
 	Phase       string
 	AbortReason string // why the move was given up
 	engine.Progress
@@ -262,7 +262,7 @@ func (s *Source) propose(now int64) {
 }
 
 // Assigned takes the shard's newest assignment.
-func (s *Source) Assigned(p directory.Assignment, now int64) []Action {
+func (s *Source) Assigned(p topology.Assignment, now int64) []Action {
 	if s.phase == finished {
 		return nil
 	}

@@ -3,14 +3,14 @@ package migrate
 import (
 	"errors"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // Target is the end of a move at the node that the shard moves to. It needs no clock, as the source repeats lost
 // chunks.
 type Target struct {
 	shard   int
-	initial directory.Assignment
+	initial topology.Assignment
 	actions []Action
 
 	next      uint64   // number of the chunk that is needed next, or is being imported
@@ -28,7 +28,7 @@ type Target struct {
 var ErrIncomplete = errors.New("migrate: a move is committed before its data is complete")
 
 // NewTarget returns the target of the move that the shard's assignment names.
-func NewTarget(shard int, assignment directory.Assignment) *Target {
+func NewTarget(shard int, assignment topology.Assignment) *Target {
 	return &Target{shard: shard, initial: assignment}
 }
 
@@ -107,7 +107,7 @@ func (t *Target) Reconnected() []Action {
 }
 
 // Assigned takes the shard's newest assignment.
-func (t *Target) Assigned(p directory.Assignment) []Action {
+func (t *Target) Assigned(p topology.Assignment) []Action {
 	if t.done {
 		return nil
 	}

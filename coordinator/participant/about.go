@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -65,8 +65,8 @@ func (p *participant) prepareMetadata() []byte {
 type PrepareRecord struct {
 	Saga         engine.SagaID
 	Attempt      uint64
-	Incarnation  directory.IncarnationID // that has promised, if the node has taken that over from it; 0: the node's own did
-	Participants []directory.IncarnationID
+	Incarnation  topology.IncarnationID // that has promised, if the node has taken that over from it; 0: the node's own did
+	Participants []topology.IncarnationID
 	Locks        map[int][]locks.Key // by shard
 }
 
@@ -74,13 +74,13 @@ var errBadMetadata = errors.New("participant: the log says of a prepared saga wh
 
 // ReadPromise reads what the log has about a participant.
 func ParsePrepareRecord(id changelog.Saga, metadata []byte) (*PrepareRecord, error) {
-	p := &PrepareRecord{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Incarnation: directory.IncarnationID(id.InheritedFrom), Locks: map[int][]locks.Key{}}
+	p := &PrepareRecord{Saga: engine.SagaID(id.ID), Attempt: id.Attempt, Incarnation: topology.IncarnationID(id.InheritedFrom), Locks: map[int][]locks.Key{}}
 	r := metadataReader{rest: metadata}
 	if version := r.uvarint(); version != metadataVersion {
 		return nil, errBadMetadata
 	}
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
-		p.Participants = append(p.Participants, directory.IncarnationID(r.uvarint()))
+		p.Participants = append(p.Participants, topology.IncarnationID(r.uvarint()))
 	}
 	for len(r.rest) > 0 && !r.bad {
 		shard, db, name := int(r.uvarint()), r.uvarint(), r.string()

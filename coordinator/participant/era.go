@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -20,16 +20,16 @@ type Eras struct {
 
 // debt is an order to keep an outcome of an era, which a process has not answered yet.
 type eraHold struct {
-	to  directory.IncarnationID
+	to  topology.IncarnationID
 	era uint32
 }
 
 // Owe notes that a process is out of reach and must not forget the outcome of a saga of this era. Eras go on for all other
 // processes, so that these need not remember more and more. Pay must follow, once it has heard so.
-func (e *Eras) Hold(to directory.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, 1) }
+func (e *Eras) Hold(to topology.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, 1) }
 
 // Pay ends what Owe has begun.
-func (e *Eras) Release(to directory.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, -1) }
+func (e *Eras) Release(to topology.IncarnationID, era uint32) { e.adjustHold(eraHold{to, era}, -1) }
 
 func (e *Eras) adjustHold(d eraHold, delta int) {
 	e.mu.Lock()
@@ -44,7 +44,7 @@ func (e *Eras) adjustHold(d eraHold, delta int) {
 }
 
 // Early tells whether an order of this era must not go to a process yet, as it would make that forget too much.
-func (e *Eras) MustWithhold(to directory.IncarnationID, era uint32) bool {
+func (e *Eras) MustWithhold(to topology.IncarnationID, era uint32) bool {
 	if !e.hasHolds.Load() {
 		return false
 	}

@@ -3,7 +3,7 @@ package participant
 import (
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -31,7 +31,7 @@ func TestOutcomeOutlastsTheReturn(t *testing.T) {
 func TestNoRefusalWhileConfirming(t *testing.T) {
 	n := newNet(t)
 	for _, m := range n.nodes {
-		m.coordinatorOf = func(engine.SagaID) directory.IncarnationID { return 1 }
+		m.coordinatorOf = func(engine.SagaID) topology.IncarnationID { return 1 }
 	}
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -41,12 +41,12 @@ type round struct {
 type vote struct {
 	// prepared is as of the last round: it has promised to do what is decided.
 	prepared          bool
-	wasPrepared       bool                      // it was prepared before the last round, which only asks whether its locks are still there
-	undecided         []directory.IncarnationID // participants whose Yes is still wanted
-	votedYes          bool                      // its Yes has been given, or is being counted, or may have been by an earlier process
-	coordinatorFailed bool                      // the coordinator has failed
-	assumedYes        bool                      // the Yes of a participant that was lost with its data has been assumed
-	unansweredPolls   int                       // how often others were asked while one was down, or cut off
+	wasPrepared       bool                     // it was prepared before the last round, which only asks whether its locks are still there
+	undecided         []topology.IncarnationID // participants whose Yes is still wanted
+	votedYes          bool                     // its Yes has been given, or is being counted, or may have been by an earlier process
+	coordinatorFailed bool                     // the coordinator has failed
+	assumedYes        bool                     // the Yes of a participant that was lost with its data has been assumed
+	unansweredPolls   int                      // how often others were asked while one was down, or cut off
 }
 
 // end is of a participant that has ended.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
@@ -17,16 +17,16 @@ import (
 type net struct {
 	t        *testing.T
 	now      int64
-	nodes    map[directory.IncarnationID]*node
-	standing map[directory.IncarnationID]Status
-	heirs    map[directory.IncarnationID]directory.IncarnationID // of processes that have ended
+	nodes    map[topology.IncarnationID]*node
+	standing map[topology.IncarnationID]Status
+	heirs    map[topology.IncarnationID]topology.IncarnationID // of processes that have ended
 	missing  bool
 }
 
 type node struct {
 	*Participants
 	net   *net
-	self  directory.IncarnationID
+	self  topology.IncarnationID
 	tasks []string              // that shards were given
 	told  []string              // what the coordinator was told
 	busy  []*engine.Task        // that wait at shards
@@ -39,16 +39,16 @@ type node struct {
 const coordinator = 9
 
 func newNet(t *testing.T) *net {
-	n := &net{t: t, now: 1_000_000, nodes: map[directory.IncarnationID]*node{}, standing: map[directory.IncarnationID]Status{}, heirs: map[directory.IncarnationID]directory.IncarnationID{}}
-	for _, p := range []directory.IncarnationID{1, 2} {
+	n := &net{t: t, now: 1_000_000, nodes: map[topology.IncarnationID]*node{}, standing: map[topology.IncarnationID]Status{}, heirs: map[topology.IncarnationID]topology.IncarnationID{}}
+	for _, p := range []topology.IncarnationID{1, 2} {
 		m := &node{net: n, self: p, holds: map[int]bool{}}
-		m.Participants = New(m, 0, func(engine.SagaID) directory.IncarnationID { return coordinator })
+		m.Participants = New(m, 0, func(engine.SagaID) topology.IncarnationID { return coordinator })
 		n.nodes[p] = m
 	}
 	return n
 }
 
-func (n *node) Self() directory.IncarnationID { return n.self }
+func (n *node) Self() topology.IncarnationID { return n.self }
 
 // Do runs each task as if its steps had answered with the shard's number.
 func (n *node) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
@@ -73,7 +73,7 @@ func answer(t *engine.Task) {
 
 func (n *node) SendResponse(a *engine.SagaResponse) { n.told = append(n.told, text(a)) }
 
-func (n *node) SendQuery(to directory.IncarnationID, o *engine.SagaRequest) {
+func (n *node) SendQuery(to topology.IncarnationID, o *engine.SagaRequest) {
 	o.Now = n.net.now
 	successor, status := n.Successor(to)
 	if status != Up {
@@ -83,11 +83,11 @@ func (n *node) SendQuery(to directory.IncarnationID, o *engine.SagaRequest) {
 	n.net.nodes[successor].Handle(o)
 }
 
-func (n *node) Status(p directory.IncarnationID) Status { return n.net.standing[p] }
-func (n *node) AnyMemberMissing() bool                  { return n.net.missing }
-func (n *node) Log() *changelog.Log                     { return n.log }
+func (n *node) Status(p topology.IncarnationID) Status { return n.net.standing[p] }
+func (n *node) AnyMemberMissing() bool                 { return n.net.missing }
+func (n *node) Log() *changelog.Log                    { return n.log }
 
-func (n *node) Successor(p directory.IncarnationID) (directory.IncarnationID, Status) {
+func (n *node) Successor(p topology.IncarnationID) (topology.IncarnationID, Status) {
 	if successor := n.net.heirs[p]; successor != 0 {
 		p = successor
 	}
@@ -113,10 +113,10 @@ func text(a *engine.SagaResponse) string {
 }
 
 // run orders a round on shards; all are asked to prepare if prepare says so.
-func (n *net) run(at directory.IncarnationID, attempt uint64, round uint32, prepare bool, shards ...int) string {
+func (n *net) run(at topology.IncarnationID, attempt uint64, round uint32, prepare bool, shards ...int) string {
 	o := &engine.SagaRequest{Kind: engine.RequestRun, Saga: 7, Attempt: attempt, Round: round, Now: n.now}
 	if prepare {
-		o.Participants = []directory.IncarnationID{1, 2}
+		o.Participants = []topology.IncarnationID{1, 2}
 	}
 	for _, s := range shards {
 		o.Work = append(o.Work, engine.Work{Shard: s, Epoch: 1, Locks: []engine.Lock{{Key: locks.Key{Name: "a key"}}}})
@@ -124,7 +124,7 @@ func (n *net) run(at directory.IncarnationID, attempt uint64, round uint32, prep
 	return text(n.nodes[at].Handle(o))
 }
 
-func (n *net) end(at directory.IncarnationID, kind engine.RequestKind, attempt uint64) string {
+func (n *net) end(at topology.IncarnationID, kind engine.RequestKind, attempt uint64) string {
 	return text(n.nodes[at].Handle(&engine.SagaRequest{Kind: kind, Saga: 7, Attempt: attempt, Now: n.now}))
 }
 
@@ -146,7 +146,7 @@ func (n *net) expect(what, got, want string) {
 }
 
 // did expects the tasks that a node's shards have had since.
-func (n *net) did(at directory.IncarnationID, want ...string) {
+func (n *net) did(at topology.IncarnationID, want ...string) {
 	n.t.Helper()
 	if m := n.nodes[at]; !slices.Equal(m.tasks, want) {
 		n.t.Errorf("process %d has done %q, want %q", at, m.tasks, want)
@@ -252,9 +252,9 @@ func TestYesBindsWhileAsked(t *testing.T) {
 // Who knows that the saga was committed says so, also if others cannot be asked.
 func TestOneKnowsTheOutcome(t *testing.T) {
 	n := newNet(t)
-	for _, p := range []directory.IncarnationID{1, 2} {
+	for _, p := range []topology.IncarnationID{1, 2} {
 		n.nodes[p].Handle(&engine.SagaRequest{
-			Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []directory.IncarnationID{1, 2, coordinator},
+			Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []topology.IncarnationID{1, 2, coordinator},
 			Work: []engine.Work{{Shard: 3, Epoch: 1}},
 		})
 	}
@@ -313,7 +313,7 @@ func TestEras(t *testing.T) {
 func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 	n := newNet(t)
 	n.nodes[1].Handle(&engine.SagaRequest{
-		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []directory.IncarnationID{1, 2, coordinator},
+		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []topology.IncarnationID{1, 2, coordinator},
 		Work: []engine.Work{{Shard: 3, Epoch: 1}},
 	})
 	n.standing[coordinator], n.standing[2] = Down, Down

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -13,7 +13,7 @@ import (
 // Host is the node as its participants know it. Its methods do not block.
 type Host interface {
 	// Self is the number of this process.
-	Self() directory.IncarnationID
+	Self() topology.IncarnationID
 	// Do has a shard of this node carry out a task, a copy of it (engine.Task.Post) if the
 	// shard is busy.
 	Do(t *engine.Task)
@@ -22,12 +22,12 @@ type Host interface {
 	// Tell sends an answer to the coordinator of its saga. It may be lost.
 	SendResponse(a *engine.SagaResponse)
 	// Ask sends an order to the participant of a saga at another process. It may be lost.
-	SendQuery(to directory.IncarnationID, o *engine.SagaRequest)
+	SendQuery(to topology.IncarnationID, o *engine.SagaRequest)
 	// Standing tells what is known of a process.
-	Status(p directory.IncarnationID) Status
+	Status(p topology.IncarnationID) Status
 	// Heir returns the process that answers now for what p has promised, and its Standing: p, also if another node
 	// has taken that over, or a later one of its member, which has p's data from its disk.
-	Successor(p directory.IncarnationID) (directory.IncarnationID, Status)
+	Successor(p topology.IncarnationID) (topology.IncarnationID, Status)
 	// Missing reports whether a member is down or unreachable. It may ask for an outcome later even if it has no disk,
 	// because its process may be alive.
 	AnyMemberMissing() bool
@@ -49,10 +49,10 @@ const (
 // Participants are those of a node. They may be used from any goroutine.
 type Participants struct {
 	host        Host
-	incarnation directory.IncarnationID // whose promises they keep that was another node's; 0: of this node's processes
+	incarnation topology.IncarnationID // whose promises they keep that was another node's; 0: of this node's processes
 	onTaskDone  func(*engine.Task)
 	// process returns the number of the process that coordinates a saga.
-	coordinatorOf func(engine.SagaID) directory.IncarnationID
+	coordinatorOf func(engine.SagaID) topology.IncarnationID
 	suspended     atomic.Bool // see Sleep
 	stripes       [numStripes]stripe
 }
@@ -63,18 +63,18 @@ const numStripes = 16
 type stripe struct {
 	mu   sync.Mutex
 	live map[engine.SagaID]*participant
-	eras map[directory.IncarnationID]*eraState
+	eras map[topology.IncarnationID]*eraState
 	now  int64 // of the last Tick
 	recoveredOutcomes
 }
 
 // New returns the participants of a node; of is 0. Or it returns those of a process of another node, of, that has
 // ended and whose promises this one has taken over. Then host.Self is of.
-func New(host Host, incarnation directory.IncarnationID, coordinatorOf func(engine.SagaID) directory.IncarnationID) *Participants {
+func New(host Host, incarnation topology.IncarnationID, coordinatorOf func(engine.SagaID) topology.IncarnationID) *Participants {
 	n := &Participants{host: host, incarnation: incarnation, coordinatorOf: coordinatorOf}
 	n.onTaskDone = n.taskDone
 	for i := range n.stripes {
-		n.stripes[i].live, n.stripes[i].eras = map[engine.SagaID]*participant{}, map[directory.IncarnationID]*eraState{}
+		n.stripes[i].live, n.stripes[i].eras = map[engine.SagaID]*participant{}, map[topology.IncarnationID]*eraState{}
 	}
 	return n
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -22,11 +22,11 @@ func (n *net) keep() *net {
 }
 
 // restart ends a process and begins another, with the next number but ten, that has what its log says.
-func (n *net) restart(p directory.IncarnationID) directory.IncarnationID {
+func (n *net) restart(p topology.IncarnationID) topology.IncarnationID {
 	n.t.Helper()
 	was, next := n.nodes[p], p+10
 	m := &node{net: n, self: next, holds: map[int]bool{}, log: changelog.New()}
-	m.Participants = New(m, 0, func(engine.SagaID) directory.IncarnationID { return coordinator })
+	m.Participants = New(m, 0, func(engine.SagaID) topology.IncarnationID { return coordinator })
 	was.log.Flush()
 	prepared := map[changelog.Saga]*PrepareRecord{}
 	if err := changelog.Each(was.disk, func(r *changelog.Record) (err error) {
@@ -176,7 +176,7 @@ func TestPromisesAreRead(t *testing.T) {
 	n.nodes[1].log.Flush()
 	if err := changelog.Each(n.nodes[1].disk, func(r *changelog.Record) error {
 		p, err := ParsePrepareRecord(r.Saga, r.Metadata)
-		if err != nil || !slices.Equal(p.Participants, []directory.IncarnationID{1, 2}) || len(p.Locks) != 2 || len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
+		if err != nil || !slices.Equal(p.Participants, []topology.IncarnationID{1, 2}) || len(p.Locks) != 2 || len(p.Locks[400]) != 1 || p.Locks[3][0].Name != "a key" {
 			t.Errorf("%+v, %v", p, err)
 		}
 		for i := range r.Metadata {

@@ -3,7 +3,7 @@ package participant
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
@@ -28,7 +28,7 @@ const (
 	maxTickGap = 30_000
 )
 
-func (s *stripe) era(p directory.IncarnationID) *eraState {
+func (s *stripe) era(p topology.IncarnationID) *eraState {
 	e := s.eras[p]
 	if e == nil {
 		e = &eraState{}
@@ -117,7 +117,7 @@ func (n *Participants) handleVote(s *stripe, o *engine.SagaRequest) {
 		return
 	}
 	if o.Kind == engine.RequestVoteYes {
-		p.undecided = slices.DeleteFunc(p.undecided, func(q directory.IncarnationID) bool {
+		p.undecided = slices.DeleteFunc(p.undecided, func(q topology.IncarnationID) bool {
 			successor, _ := n.host.Successor(q)
 			return q == o.From || successor == o.From
 		})
@@ -238,7 +238,7 @@ func (p *participant) reminder() *engine.SagaResponse {
 
 // resolve ends a participant without its coordinator: it aborts, or asks the others. s.mu is
 // held, and given back.
-func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.IncarnationID, now int64) {
+func (n *Participants) resolve(s *stripe, p *participant, coordinator topology.IncarnationID, now int64) {
 	if !p.prepared || p.state == running {
 		s.finish(n, p, aborted, true)
 		s.mu.Unlock()
@@ -247,7 +247,7 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 	}
 	self := n.host.Self()
 	p.votedYes, p.lastContact = true, now
-	p.undecided = slices.DeleteFunc(p.undecided, func(q directory.IncarnationID) bool {
+	p.undecided = slices.DeleteFunc(p.undecided, func(q topology.IncarnationID) bool {
 		successor, status := n.host.Successor(q)
 		p.assumedYes = p.assumedYes || successor != self && status == Gone
 		return successor == self || status == Gone
@@ -286,8 +286,8 @@ func (n *Participants) resolve(s *stripe, p *participant, coordinator directory.
 }
 
 // anyIs tells whether one of those who answer for these processes has this standing.
-func (n *Participants) anyHasStatus(status Status, incarnations []directory.IncarnationID) bool {
-	return slices.ContainsFunc(incarnations, func(p directory.IncarnationID) bool {
+func (n *Participants) anyHasStatus(status Status, incarnations []topology.IncarnationID) bool {
+	return slices.ContainsFunc(incarnations, func(p topology.IncarnationID) bool {
 		_, got := n.host.Successor(p)
 		return got == status
 	})

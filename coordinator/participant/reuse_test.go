@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -31,7 +31,7 @@ func (crowded) Log() *changelog.Log {
 // of that goes to another saga, which the order must leave alone.
 func TestOrderForgetsItsOwnLastAttempt(t *testing.T) {
 	const coordinators, sagas = 8, 64
-	n := New(crowded{newNet(t).nodes[1]}, 0, func(id engine.SagaID) directory.IncarnationID { return directory.IncarnationID(id / sagas) })
+	n := New(crowded{newNet(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID { return topology.IncarnationID(id / sagas) })
 	var all sync.WaitGroup
 	for c := range engine.SagaID(coordinators) {
 		all.Go(func() {

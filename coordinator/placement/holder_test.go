@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // TestHeirsHaveHolders: with three copies, one partner of each member has the other as its own partner, however the members are spread
@@ -18,12 +18,12 @@ func TestHeirsHaveHolders(t *testing.T) {
 		layouts *= most + 1
 	}
 	for layout := range layouts {
-		var members []directory.Member
+		var members []topology.Member
 		var sizes []int
 		for zone, rest := 0, layout; zone < zones; zone, rest = zone+1, rest/(most+1) {
 			sizes = append(sizes, rest%(most+1))
 			for range sizes[zone] {
-				members = append(members, directory.Member{Number: directory.MemberNumber(len(members) + 1), Zone: fmt.Sprint(zone), Status: directory.Status{State: directory.Up}})
+				members = append(members, topology.Member{Number: topology.MemberNumber(len(members) + 1), Zone: fmt.Sprint(zone), Status: topology.Status{State: topology.Up}})
 			}
 		}
 		for _, m := range members {
@@ -36,19 +36,19 @@ func TestHeirsHaveHolders(t *testing.T) {
 }
 
 // changing is a cluster whose members add and drop copies as their shells do.
-type changing struct{ directory.Topology }
+type changing struct{ topology.Topology }
 
 // step makes a member add a partner, or drop one, and tells whether it has.
-func (c *changing) step(self, other directory.MemberNumber) bool {
+func (c *changing) step(self, other topology.MemberNumber) bool {
 	c.Self = self
 	me, replica, wanted := c.LocalMember(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
-	at := directory.Replica{Member: other, IncarnationID: replica.IncarnationID}
-	ready := !slices.ContainsFunc(wanted, func(n directory.MemberNumber) bool { return !me.HasInSyncReplica(c.Member(n)) })
-	switch free := slices.Index(me.InSync[:], directory.Replica{}); {
+	at := topology.Replica{Member: other, IncarnationID: replica.IncarnationID}
+	ready := !slices.ContainsFunc(wanted, func(n topology.MemberNumber) bool { return !me.HasInSyncReplica(c.Member(n)) })
+	switch free := slices.Index(me.InSync[:], topology.Replica{}); {
 	case slices.Contains(wanted, other) && !me.HasInSyncReplica(replica) && free >= 0:
 		me.InSync[free] = at
 	case !slices.Contains(wanted, other) && me.HasInSyncReplica(replica) && CanDropReplica(&c.Topology, replica, ready):
-		me.InSync[slices.Index(me.InSync[:], at)] = directory.Replica{}
+		me.InSync[slices.Index(me.InSync[:], at)] = topology.Replica{}
 	default:
 		return false
 	}
@@ -59,15 +59,15 @@ func (c *changing) step(self, other directory.MemberNumber) bool {
 func (c *changing) settle(random *rand.Rand, check func()) {
 	n := len(c.Members)
 	for more := true; more; {
-		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool { return c.step(directory.MemberNumber(1+i/n), directory.MemberNumber(1+i%n)) })
+		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool { return c.step(topology.MemberNumber(1+i/n), topology.MemberNumber(1+i%n)) })
 		check()
 	}
 }
 
 // hasHolder tells whether one copy of m has a copy at another one.
-func (c *changing) hasHolder(m *directory.Member) bool {
-	return slices.ContainsFunc(c.Members, func(heir directory.Member) bool {
-		return m.HasInSyncReplica(&heir) && slices.ContainsFunc(c.Members, func(holder directory.Member) bool {
+func (c *changing) hasHolder(m *topology.Member) bool {
+	return slices.ContainsFunc(c.Members, func(heir topology.Member) bool {
+		return m.HasInSyncReplica(&heir) && slices.ContainsFunc(c.Members, func(holder topology.Member) bool {
 			return m.HasInSyncReplica(&holder) && heir.HasInSyncReplica(&holder)
 		})
 	})
@@ -78,15 +78,15 @@ func (c *changing) hasHolder(m *directory.Member) bool {
 func TestRingTakesMembersIn(t *testing.T) {
 	for seed := range uint64(600) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		c := changing{directory.Topology{ReplicationFactor: 3 + int(seed%3)}}
+		c := changing{topology.Topology{ReplicationFactor: 3 + int(seed%3)}}
 		n := c.ReplicationFactor + 1 + random.IntN(4)
-		comes := directory.MemberNumber(1 + random.IntN(n))
+		comes := topology.MemberNumber(1 + random.IntN(n))
 		for i := 1; i <= n; i++ {
-			c.Members = append(c.Members, directory.Member{Number: directory.MemberNumber(i), IncarnationID: directory.IncarnationID(i), Status: directory.Status{State: directory.Up}})
+			c.Members = append(c.Members, topology.Member{Number: topology.MemberNumber(i), IncarnationID: topology.IncarnationID(i), Status: topology.Status{State: topology.Up}})
 		}
-		c.Member(comes).State = directory.Down
+		c.Member(comes).State = topology.Down
 		c.settle(random, func() {})
-		c.Member(comes).State, c.Member(comes).InSync = directory.Up, [directory.MaxReplicationFactor - 1]directory.Replica{}
+		c.Member(comes).State, c.Member(comes).InSync = topology.Up, [topology.MaxReplicationFactor - 1]topology.Replica{}
 		c.settle(random, func() {
 			for _, m := range c.Members {
 				if m.Number != comes && !c.hasHolder(&m) {
@@ -96,7 +96,7 @@ func TestRingTakesMembersIn(t *testing.T) {
 		})
 		for _, m := range c.Members {
 			wanted := Replicas(c.Members, m.Number, c.ReplicationFactor-1)
-			if slices.ContainsFunc(c.Members, func(o directory.Member) bool { return m.HasInSyncReplica(&o) != slices.Contains(wanted, o.Number) }) {
+			if slices.ContainsFunc(c.Members, func(o topology.Member) bool { return m.HasInSyncReplica(&o) != slices.Contains(wanted, o.Number) }) {
 				t.Fatalf("seed %d: member %d ends with the copies %v, not %v", seed, m.Number, m.InSync, wanted)
 			}
 		}

@@ -5,20 +5,20 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"pgregory.net/rapid"
 )
 
 // some returns members: a letter for the zone of each, a capital one if it is down, '-' behind it if it leaves.
-func some(zones string) (members []directory.Member) {
+func some(zones string) (members []topology.Member) {
 	for _, z := range zones {
 		if z == '-' {
-			members[len(members)-1].State = directory.Leaving
+			members[len(members)-1].State = topology.Leaving
 			continue
 		}
-		m := directory.Member{Number: directory.MemberNumber(len(members) + 1), Zone: string(z | 0x20)}
+		m := topology.Member{Number: topology.MemberNumber(len(members) + 1), Zone: string(z | 0x20)}
 		if z < 'a' {
-			m.State = directory.Down
+			m.State = topology.Down
 		}
 		members = append(members, m)
 	}
@@ -46,7 +46,7 @@ func TestPartners(t *testing.T) {
 		{"aabbcc", 2, "[[3 5] [4 6] [5 2] [6 1] [2 4] [1 3]]"},
 	} {
 		members := some(c.members)
-		var got [][]directory.MemberNumber
+		var got [][]topology.MemberNumber
 		for i := range members {
 			got = append(got, Replicas(members, members[i].Number, c.copies))
 		}
@@ -64,12 +64,12 @@ func TestPartners(t *testing.T) {
 func TestPartnersAreSpread(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		each, zones := rapid.IntRange(1, 5).Draw(t, "each"), rapid.IntRange(1, 4).Draw(t, "zones")
-		copies := rapid.IntRange(1, directory.MaxReplicationFactor-1).Draw(t, "copies")
+		copies := rapid.IntRange(1, topology.MaxReplicationFactor-1).Draw(t, "copies")
 		text := ""
 		for range each {
 			text += "abcd"[:zones]
 		}
-		members, has := some(text), map[directory.MemberNumber]int{}
+		members, has := some(text), map[topology.MemberNumber]int{}
 		for i := range members {
 			replicas := Replicas(members, members[i].Number, copies)
 			seen := map[string]bool{members[i].Zone: true}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // LoadSlack: the loads of two members may differ by 1/LoadSlack of the mean before shards are moved for it. Load
@@ -16,14 +16,14 @@ const maxLoad = 1 << 48
 
 // Member is a member of the cluster, with what Plan needs to know of it.
 type Member struct {
-	Number directory.MemberNumber
+	Number topology.MemberNumber
 	Zone   string
-	State  directory.State
+	State  topology.State
 }
 
 // Shard describes a shard. One that is moving counts as its target's.
 type Shard struct {
-	Primary directory.MemberNumber // no member's number: nobody has it
+	Primary topology.MemberNumber // no member's number: nobody has it
 	// Load is its size, in any unit. 0: not known.
 	Load int64
 	// Work is how many commands it runs in a second.
@@ -57,7 +57,7 @@ func (r Reason) String() string {
 // Move gives a shard to another member.
 type Move struct {
 	Shard    int
-	From, To directory.MemberNumber
+	From, To topology.MemberNumber
 	Reason   Reason
 }
 
@@ -116,7 +116,7 @@ func newPlanner(shards []Shard, members []Member) *planner {
 func (p *planner) addNodes(members []Member) {
 	zones := map[string]*zone{}
 	for _, m := range members {
-		if m.State != directory.Up {
+		if m.State != topology.Up {
 			continue
 		}
 		z := zones[m.Zone]
@@ -133,16 +133,16 @@ func (p *planner) addNodes(members []Member) {
 // settle gives nodes the shards that they own. It returns the shards that need an owner, those with the highest load
 // first, so that the others fill the gaps.
 func (p *planner) assignCurrent(members []Member) (unassigned []Move) {
-	states := map[directory.MemberNumber]directory.State{}
+	states := map[topology.MemberNumber]topology.State{}
 	for _, m := range members {
 		states[m.Number] = m.State
 	}
 	for i, s := range p.shards {
 		state, known := states[s.Primary]
 		switch {
-		case known && state == directory.Up:
+		case known && state == topology.Up:
 			p.node(s.Primary).add(i, s.Load)
-		case known && (state == directory.Down || s.Pinned):
+		case known && (state == topology.Down || s.Pinned):
 		case known:
 			unassigned = append(unassigned, Move{Shard: i, From: s.Primary, Reason: Evacuate})
 		default:
@@ -156,8 +156,8 @@ func (p *planner) assignCurrent(members []Member) (unassigned []Move) {
 	return unassigned
 }
 
-func (p *planner) node(n directory.MemberNumber) *node {
-	i, _ := slices.BinarySearchFunc(p.nodes, n, func(a *node, n directory.MemberNumber) int { return cmp.Compare(a.Number, n) })
+func (p *planner) node(n topology.MemberNumber) *node {
+	i, _ := slices.BinarySearchFunc(p.nodes, n, func(a *node, n topology.MemberNumber) int { return cmp.Compare(a.Number, n) })
 	return p.nodes[i]
 }
 

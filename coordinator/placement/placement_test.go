@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"pgregory.net/rapid"
 )
 
@@ -20,16 +20,16 @@ func apply(shards []Shard, moves []Move) []Shard {
 	return shards
 }
 
-func counts(shards []Shard) map[directory.MemberNumber]int {
-	c := map[directory.MemberNumber]int{}
+func counts(shards []Shard) map[topology.MemberNumber]int {
+	c := map[topology.MemberNumber]int{}
 	for _, s := range shards {
 		c[s.Primary]++
 	}
 	return c
 }
 
-func loads(shards []Shard) map[directory.MemberNumber]int64 {
-	c := map[directory.MemberNumber]int64{}
+func loads(shards []Shard) map[topology.MemberNumber]int64 {
+	c := map[topology.MemberNumber]int64{}
 	for _, s := range shards {
 		c[s.Primary] += s.Load
 	}
@@ -37,10 +37,10 @@ func loads(shards []Shard) map[directory.MemberNumber]int64 {
 }
 
 // spread returns max-min over the members that are up.
-func spread[N int | int64](of map[directory.MemberNumber]N, members []Member) N {
+func spread[N int | int64](of map[topology.MemberNumber]N, members []Member) N {
 	var all []N
 	for _, m := range members {
-		if m.State == directory.Up {
+		if m.State == topology.Up {
 			all = append(all, of[m.Number])
 		}
 	}
@@ -49,14 +49,14 @@ func spread[N int | int64](of map[directory.MemberNumber]N, members []Member) N 
 
 func up(zones ...string) (members []Member) {
 	for i, z := range zones {
-		members = append(members, Member{Number: directory.MemberNumber(i + 1), Zone: z})
+		members = append(members, Member{Number: topology.MemberNumber(i + 1), Zone: z})
 	}
 	return members
 }
 
 func owned(owners ...int) (shards []Shard) {
 	for _, o := range owners {
-		shards = append(shards, Shard{Primary: directory.MemberNumber(o)})
+		shards = append(shards, Shard{Primary: topology.MemberNumber(o)})
 	}
 	return shards
 }
@@ -68,7 +68,7 @@ func TestPlan(t *testing.T) {
 		}
 		return shards
 	}
-	state := func(members []Member, n int, s directory.State) []Member {
+	state := func(members []Member, n int, s topology.State) []Member {
 		members[n-1].State = s
 		return members
 	}
@@ -81,15 +81,15 @@ func TestPlan(t *testing.T) {
 	}{
 		{"nobody", owned(1, 1), nil, ""},
 		{"alone", owned(1, 1, 1), up(""), ""},
-		{"nobody is up", owned(1, 1), state(up(""), 1, directory.Down), ""},
+		{"nobody is up", owned(1, 1), state(up(""), 1, topology.Down), ""},
 		{"second", owned(1, 1, 1, 1), up("", ""), "0:1>2 even, 1:1>2 even"},
 		{"third", owned(1, 1, 2, 2), up("", "", ""), "2:2>3 even"},
 		{"already even", owned(1, 2, 2, 3), up("", "", ""), ""},
-		{"leaving", owned(1, 2, 2, 3), state(up("", "", ""), 2, directory.Leaving), "1:2>1 evacuate, 2:2>3 evacuate"},
-		{"down keeps", owned(1, 1, 1, 2, 3, 3), state(up("", "", ""), 1, directory.Down), ""},
+		{"leaving", owned(1, 2, 2, 3), state(up("", "", ""), 2, topology.Leaving), "1:2>1 evacuate, 2:2>3 evacuate"},
+		{"down keeps", owned(1, 1, 1, 2, 3, 3), state(up("", "", ""), 1, topology.Down), ""},
 		{"orphans before others", owned(2, 7, 7, 0, 2, 2, 2), up("", ""), "1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
 		{"pinned stays", pinned(owned(1, 1, 1, 2), 0), up("", "", ""), "1:1>3 even"},
-		{"pinned at who leaves", pinned(owned(1, 1, 2, 2), 0), state(up("", ""), 1, directory.Leaving), "1:1>2 evacuate"},
+		{"pinned at who leaves", pinned(owned(1, 1, 2, 2), 0), state(up("", ""), 1, topology.Leaving), "1:1>2 evacuate"},
 		{"heavy first", weighed(owned(0, 0, 0, 0), 1, 9, 2, 8), up("", ""), "1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
 		{"the one that suits", weighed(owned(1, 1, 1, 2), 9, 3, 3, 3), up("", ""), "0:1>2 even"},
 		{"exchange", weighed(owned(1, 1, 2, 2), 9, 9, 1, 1), up("", ""), "0:1>2 load, 2:2>1 load"},
@@ -114,14 +114,14 @@ func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 	members := make([]Member, n)
 	for i := range members {
 		members[i] = Member{
-			Number: directory.MemberNumber(2*i + 1),
+			Number: topology.MemberNumber(2*i + 1),
 			Zone:   rapid.SampledFrom([]string{"a", "a", "a", "b", "c"}).Draw(t, "zone"),
-			State:  rapid.SampledFrom([]directory.State{directory.Up, directory.Up, directory.Up, directory.Leaving, directory.Down}).Draw(t, "state"),
+			State:  rapid.SampledFrom([]topology.State{topology.Up, topology.Up, topology.Up, topology.Leaving, topology.Down}).Draw(t, "state"),
 		}
 	}
 	shards := make([]Shard, rapid.IntRange(1, 64).Draw(t, "shards"))
 	for i := range shards {
-		shards[i].Primary = directory.MemberNumber(rapid.IntRange(0, 2*n+1).Draw(t, "owner"))
+		shards[i].Primary = topology.MemberNumber(rapid.IntRange(0, 2*n+1).Draw(t, "owner"))
 		if loaded {
 			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "load"))
 		}
@@ -135,10 +135,10 @@ func slope(t *rapid.T) int64 {
 }
 
 func someUp(members []Member) bool {
-	return slices.ContainsFunc(members, func(m Member) bool { return m.State == directory.Up })
+	return slices.ContainsFunc(members, func(m Member) bool { return m.State == topology.Up })
 }
 
-func stateOf(members []Member, n directory.MemberNumber) (directory.State, bool) {
+func stateOf(members []Member, n topology.MemberNumber) (topology.State, bool) {
 	for _, m := range members {
 		if m.Number == n {
 			return m.State, true
@@ -172,10 +172,10 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 				t.Fatalf("bad move %v of %v", m, moves)
 			}
 			seen[m.Shard] = true
-			if to, ok := stateOf(members, m.To); !ok || to != directory.Up {
+			if to, ok := stateOf(members, m.To); !ok || to != topology.Up {
 				t.Fatalf("%v is to who is not up", m)
 			}
-			if from, ok := stateOf(members, m.From); ok && from == directory.Down {
+			if from, ok := stateOf(members, m.From); ok && from == topology.Down {
 				t.Fatalf("%v is from who is down", m)
 			}
 		}
@@ -184,7 +184,7 @@ func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 			t.Fatalf("%d apart: %v", d, counts(after))
 		}
 		for i, s := range after {
-			if state, ok := stateOf(members, s.Primary); !ok || state == directory.Leaving {
+			if state, ok := stateOf(members, s.Primary); !ok || state == topology.Leaving {
 				t.Fatalf("shard %d is left with %d", i, s.Primary)
 			}
 		}
@@ -198,7 +198,7 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shards, members := cluster(t, true)
 		for i := range members {
-			members[i].State = directory.Up
+			members[i].State = topology.Up
 		}
 		shards = apply(shards, Plan(shards, members, 0))
 		due := func(moves []Move) (n int) {
@@ -221,7 +221,7 @@ func TestJoinAndLeaveMoveNoMoreThanTheirShare(t *testing.T) {
 		}
 		left := slices.Clone(members)
 		leaver := rapid.IntRange(0, len(left)-1).Draw(t, "leaver")
-		left[leaver].State = directory.Leaving
+		left[leaver].State = topology.Leaving
 		if moves, had := Plan(shards, left, 0), counts(shards)[left[leaver].Number]; due(moves) != had {
 			t.Fatalf("a leave moves %v, it had %d", moves, had)
 		}
@@ -234,7 +234,7 @@ func TestZonesShareInProportion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		_, members := cluster(t, false)
 		for i := range members {
-			members[i].State = directory.Up
+			members[i].State = topology.Up
 		}
 		shards := make([]Shard, rapid.IntRange(1, 100).Draw(t, "shards"))
 		size, has := map[string]int{}, map[string]int{}
@@ -257,7 +257,7 @@ func TestLoadIsLevelled(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shards, members := cluster(t, true)
 		for i := range members {
-			members[i].State = directory.Up
+			members[i].State = topology.Up
 		}
 		minDiff := slope(t)
 		placed := apply(shards, Plan(shards, members, minDiff))
@@ -298,7 +298,7 @@ func TestSmallSlopeIsLeft(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shards, members := cluster(t, true)
 		for i := range members {
-			members[i].State = directory.Up
+			members[i].State = topology.Up
 		}
 		shards = apply(shards, Plan(shards, members, 0))
 		for i := range shards {

@@ -3,7 +3,7 @@ package placement
 import (
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"pgregory.net/rapid"
 )
 
@@ -12,7 +12,7 @@ func TestReliefEnds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		members, shards := make([]Member, rapid.IntRange(1, 5).Draw(t, "members")), make([]Shard, 16)
 		for i := range members {
-			members[i].Number = directory.MemberNumber(i + 1)
+			members[i].Number = topology.MemberNumber(i + 1)
 		}
 		for i := range shards {
 			shards[i] = Shard{Primary: 1, Load: rapid.Int64Range(50, 150).Draw(t, "load"), OpsPerSec: rapid.Int64Range(0, 1000).Draw(t, "work")}
@@ -24,7 +24,7 @@ func TestReliefEnds(t *testing.T) {
 			return len(moves) > 0
 		}
 		busiest := func() (most int64) {
-			work := map[directory.MemberNumber]int64{}
+			work := map[topology.MemberNumber]int64{}
 			for _, s := range shards {
 				work[s.Primary] += s.OpsPerSec
 				most = max(most, work[s.Primary])

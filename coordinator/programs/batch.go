@@ -2,11 +2,11 @@ package programs
 
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // batch runs one command, which only reads, on many keys, with one step a shard. add adds the keys, readBatches runs several
@@ -21,7 +21,7 @@ type multiKeyRead struct {
 
 // batchPart has the keys on one shard.
 type shardRead struct {
-	keys    words.Packed
+	keys    argbuf.Packed
 	replies []shardReply
 }
 

@@ -3,7 +3,7 @@ package programs
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -419,7 +419,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 					Args: [][]byte{nil, num.AppendInt(nil, int64(from)), num.AppendInt(nil, left), o.pattern, o.kind},
 				})
 			}
-			first, count := directory.SlotRange(shard, t.Shards())
+			first, count := topology.SlotRange(shard, t.Shards())
 			from = uint64(first+count) << data.ScanBits
 			if len(steps) == 0 {
 				cursor = from

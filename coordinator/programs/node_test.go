@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -68,7 +68,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	t.Cleanup(system.Shutdown)
 	handles := make([]*shard.Handle, shards)
 	for i := range handles {
-		first, count := directory.SlotRange(i, shards)
+		first, count := topology.SlotRange(i, shards)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*localEffects)(n),
 			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,
@@ -83,7 +83,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 		}
 		h.Mailbox.Unlock()
 	}
-	n.env = saga.NewEnv(table, directory.EvenSlots(shards), handles, Commands())
+	n.env = saga.NewEnv(table, topology.EvenSlots(shards), handles, Commands())
 	n.env.Config.Store(n.config)
 	n.runner = n.env.NewRunner()
 	return n

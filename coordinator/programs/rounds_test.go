@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -21,8 +21,8 @@ func TestRoundTrips(t *testing.T) {
 		n.do(line)
 	}
 	away := *n.env.Topology.Load() // the coordinator is on another node
-	away.Self, away.Members = 2, append(away.Members, directory.Member{Number: 2, IncarnationID: 2})
-	n.env.Topology = directory.NewStore(&away)
+	away.Self, away.Members = 2, append(away.Members, topology.Member{Number: 2, IncarnationID: 2})
+	n.env.Topology = topology.NewStore(&away)
 	for i, line := range []string{
 		"MGET a b", "EXISTS a b", "TOUCH a b", "LCS a b", "LCS a b IDX", "SINTER s1 s2", "SINTER s1 s2 s3", "SINTERCARD 2 s1 s2", "SINTERCARD 2 s1 s2 LIMIT 1",
 		"SUNION s1 s2", "SDIFF s1 s2 s3", "ZUNION 2 z1 z2", "ZINTER 2 z1 z2", "ZINTERCARD 2 z1 z2", "ZDIFF 2 z1 z2 WITHSCORES", "PFCOUNT h1 h2", "DUMP a",

@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/list"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/sort"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 const (
@@ -223,7 +223,7 @@ type sortStore struct {
 	t     *saga.Tx
 	key   []byte
 	n     int
-	parts []words.Packed
+	parts []argbuf.Packed
 	// limited means that the list is subject to the reply limit, because GET can repeat a value any number of times.
 	limited bool
 	bytes   int
@@ -231,7 +231,7 @@ type sortStore struct {
 
 func (o *sortStore) begin(n int) {
 	const usual = 8 // bytes
-	o.n, o.parts = n, []words.Packed{make(words.Packed, 0, min(n*usual, storeChunkBytes))}
+	o.n, o.parts = n, []argbuf.Packed{make(argbuf.Packed, 0, min(n*usual, storeChunkBytes))}
 }
 
 func (o *sortStore) add(text, _ []byte) {

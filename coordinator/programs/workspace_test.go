@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
@@ -28,7 +28,7 @@ type courier struct {
 	reply        string
 }
 
-func (d *courier) SendRequest(_ directory.MemberNumber, _ directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (d *courier) SendRequest(_ topology.MemberNumber, _ topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit", engine.RequestAbort: "abort"}[o.Kind], 0
 	if len(o.Participants) > 0 {
 		kind = "prepare"
@@ -44,7 +44,7 @@ func (d *courier) SendRequest(_ directory.MemberNumber, _ directory.IncarnationI
 }
 
 // Self implements participant.Host: in tests all shards are at the first process.
-func (d *courier) Self() directory.IncarnationID { return 1 }
+func (d *courier) Self() topology.IncarnationID { return 1 }
 
 // Do implements participant.Host.
 func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.HandleTask(t) }
@@ -56,15 +56,15 @@ func (d *courier) Prefetch(_ engine.SagaID, work []engine.Work) int { return len
 func (d *courier) SendResponse(a *engine.SagaResponse) { d.Respond(a) }
 
 // Ask implements participant.Host.
-func (d *courier) SendQuery(directory.IncarnationID, *engine.SagaRequest) {
+func (d *courier) SendQuery(topology.IncarnationID, *engine.SagaRequest) {
 	panic("nobody is to be asked")
 }
 
 // Standing implements participant.Host.
-func (d *courier) Status(directory.IncarnationID) participant.Status { return participant.Up }
+func (d *courier) Status(topology.IncarnationID) participant.Status { return participant.Up }
 
 // Heir implements participant.Host.
-func (d *courier) Successor(p directory.IncarnationID) (directory.IncarnationID, participant.Status) {
+func (d *courier) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
 	return p, participant.Up
 }
 

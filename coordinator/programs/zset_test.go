@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
 	"github.com/troupedb/troupe/actors/mailbox"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -54,7 +54,7 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 	}
 	handles := make([]*shard.Handle, shards)
 	for i := range handles {
-		first, count := directory.SlotRange(i, shards)
+		first, count := topology.SlotRange(i, shards)
 		e := engine.New(engine.Options{
 			FirstSlot: first, Slots: count, Seed: uint64(i + 1), Effects: (*zsetEffects)(n),
 			Handlers: engine.Handlers(table, shard.Commands()), Config: n.config,
@@ -62,7 +62,7 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 		t.Cleanup(e.KS.Close)
 		handles[i] = &shard.Handle{Index: i, Mailbox: mailbox.New(), Engine: e}
 	}
-	n.env = saga.NewEnv(table, directory.EvenSlots(shards), handles, Commands())
+	n.env = saga.NewEnv(table, topology.EvenSlots(shards), handles, Commands())
 	n.runner = n.env.NewRunner()
 	return n
 }

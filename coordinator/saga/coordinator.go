@@ -3,7 +3,7 @@ package saga
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -14,7 +14,7 @@ type Port interface {
 	// Order sends an order to the participant at a member's process, and keeps nothing of it.
 	// It returns the answer if that is known at once, as it is where the participant is on
 	// this node and need not wait, or where there is no way to it.
-	SendRequest(to directory.MemberNumber, p directory.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse
+	SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse
 	// Post runs f where the call's Local lives and then calls Posted.
 	Post(f func())
 	// Blocked tells that f, which is being posted, makes the client wait: from
@@ -59,14 +59,14 @@ type Coordinator struct {
 	phase       phase
 	attempt     uint64
 	run         *run
-	topo        *directory.Topology // by which the attempt finds its shards
-	links       links               // participants in the order in which they were met
-	waiting     int                 // links that have not answered
-	posted      bool                // a posted function has not come back
-	replied     bool                // the client has its reply
-	noWorkspace bool                // a workspace has misled the program
-	failure     reply.Error         // why it is not to run again
-	escalator   Escalator           // nil: the program may take long
+	topo        *topology.Topology // by which the attempt finds its shards
+	links       links              // participants in the order in which they were met
+	waiting     int                // links that have not answered
+	posted      bool               // a posted function has not come back
+	replied     bool               // the client has its reply
+	noWorkspace bool               // a workspace has misled the program
+	failure     reply.Error        // why it is not to run again
+	escalator   Escalator          // nil: the program may take long
 	// largeInput means that an attempt exceeded the reply limit while it only fetched its input.
 	largeInput bool
 

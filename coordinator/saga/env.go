@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
@@ -20,9 +20,9 @@ import (
 // Env is what all sagas of a node share.
 type Env struct {
 	Table *command.Table
-	Slots *directory.Slots
+	Slots *topology.Slots
 	// Where is the newest directory: which member has a shard.
-	Topology *directory.Store
+	Topology *topology.Store
 	Shards   []*shard.Handle
 
 	Log           *changelog.Log // of changes, nil: the node has none
@@ -91,10 +91,10 @@ type registry struct {
 }
 
 // NewEnv returns an Env in which the table's commands have their programs.
-func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle, commands []Command) *Env {
+func NewEnv(table *command.Table, slots *topology.Slots, shards []*shard.Handle, commands []Command) *Env {
 	e := &Env{
 		Table:    table,
-		Topology: &directory.Store{},
+		Topology: &topology.Store{},
 		Memory:   shard.NewMemory(),
 		Slices:   DefaultSliceLimits,
 		Scripts:  script.New(script.Options{}), ScriptTracker: &ScriptTracker{},
@@ -133,9 +133,9 @@ func NewEnv(table *command.Table, slots *directory.Slots, shards []*shard.Handle
 }
 
 // Open sets the node's shards. Meanwhile others may use e.Where, and nothing else of e.
-func (e *Env) Open(slots *directory.Slots, shards []*shard.Handle) {
+func (e *Env) Open(slots *topology.Slots, shards []*shard.Handle) {
 	e.Slots, e.Shards = slots, shards
-	e.Topology.Reset(directory.SingleNode(slots))
+	e.Topology.Reset(topology.SingleNode(slots))
 	e.Memory.SetShards(shards)
 }
 
@@ -168,15 +168,15 @@ func (e *Env) NewID(now int64) engine.SagaID {
 }
 
 // directory returns the newest directory.
-func (e *Env) topology() *directory.Topology {
+func (e *Env) topology() *topology.Topology {
 	if e.Topology == nil {
-		return directory.SingleNode(e.Slots) // in tests of a coordinator alone
+		return topology.SingleNode(e.Slots) // in tests of a coordinator alone
 	}
 	return e.Topology.Load()
 }
 
 // Process returns the number of this process, 0 before the node is a member.
-func (e *Env) Incarnation() directory.IncarnationID {
+func (e *Env) Incarnation() topology.IncarnationID {
 	if me := e.topology().LocalMember(); me != nil {
 		return me.IncarnationID
 	}
@@ -184,8 +184,8 @@ func (e *Env) Incarnation() directory.IncarnationID {
 }
 
 // ProcessOf returns the process that coordinates a saga.
-func IncarnationOf(id engine.SagaID) directory.IncarnationID {
-	return directory.IncarnationID(id & (1<<idIncarnationBits - 1))
+func IncarnationOf(id engine.SagaID) topology.IncarnationID {
+	return topology.IncarnationID(id & (1<<idIncarnationBits - 1))
 }
 
 // Find returns a command by its full name. It panics if there is none, as names come from the

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // The errors of EVAL itself and of commands that scripts call.
@@ -339,7 +339,7 @@ func (c *scriptCaller) monitorArgs(args [][]byte) [][]byte {
 	if c.monitorBytes > maxMonitorBytes {
 		args = args[:1]
 	}
-	return words.Clone(args)
+	return argbuf.Clone(args)
 }
 
 // gate asks whether the node has what the command needs.

@@ -3,7 +3,7 @@ package saga
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -89,7 +89,7 @@ func (c *Coordinator) noteFailedParticipants() {
 	d := c.env.topology()
 	failed := func(l link) bool {
 		m := d.Member(l.to)
-		return l.stepsSent && l.to != d.Self && (l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == directory.Down)
+		return l.stepsSent && l.to != d.Self && (l.lost || m == nil || m.IncarnationID != l.incarnation || m.State == topology.Down)
 	}
 	if !slices.ContainsFunc(c.links, failed) {
 		return

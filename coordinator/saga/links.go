@@ -3,15 +3,15 @@ package saga
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // link is what a coordinator knows of a participant.
 type link struct {
-	to             directory.MemberNumber
-	incarnation    directory.IncarnationID
-	heldFor        directory.IncarnationID // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
+	to             topology.MemberNumber
+	incarnation    topology.IncarnationID
+	heldFor        topology.IncarnationID // who answers for it, and has not heard yet that it must keep the outcome, see participant.Eras.Owe; 0: nobody
 	round          uint32
 	kind           engine.RequestKind // of the last order
 	mayHaveArrived bool               // one may have arrived
@@ -32,7 +32,7 @@ type link struct {
 type links []link
 
 // at returns the index of the participant at a member, -1 if there is none.
-func (list links) indexOfMember(n directory.MemberNumber) int {
+func (list links) indexOfMember(n topology.MemberNumber) int {
 	for i := range list {
 		if list[i].to == n {
 			return i
@@ -42,7 +42,7 @@ func (list links) indexOfMember(n directory.MemberNumber) int {
 }
 
 // from returns the index of the participant for which a process answers, -1 if there is none.
-func (list links) indexOfIncarnation(p directory.IncarnationID, e *Env) int {
+func (list links) indexOfIncarnation(p topology.IncarnationID, e *Env) int {
 	if i := slices.IndexFunc(list, func(l link) bool { return l.incarnation == p }); i >= 0 {
 		return i
 	}
@@ -55,7 +55,7 @@ func (list links) indexOfIncarnation(p directory.IncarnationID, e *Env) int {
 
 // promised reports whether a participant on another node may have voted to commit, and may still act on that. This
 // includes one that is down and has no disk, because its process may be alive behind a partition.
-func (list links) mayHaveVoted(d *directory.Topology) bool {
+func (list links) mayHaveVoted(d *topology.Topology) bool {
 	return slices.ContainsFunc(list, func(l link) bool {
 		m, _ := d.Successor(l.incarnation)
 		return l.prepareSent && l.mayHaveArrived && m != nil && m.Number != d.Self
@@ -63,7 +63,7 @@ func (list links) mayHaveVoted(d *directory.Topology) bool {
 }
 
 // remote tells whether a participant is at another member than self.
-func (list links) anyRemote(self directory.MemberNumber) bool {
+func (list links) anyRemote(self topology.MemberNumber) bool {
 	return slices.ContainsFunc(list, func(l link) bool { return l.to != self })
 }
 
@@ -103,7 +103,7 @@ func (m *coordinatorBuffers) saveReplies(a *engine.SagaResponse) (out []byte, en
 }
 
 // unaborted returns the link to a member whose participant was reached, and not told to abort; -1: there is none.
-func (list links) indexToAbort(to directory.MemberNumber) int {
+func (list links) indexToAbort(to topology.MemberNumber) int {
 	if i := list.indexOfMember(to); i >= 0 && list[i].mayHaveArrived && list[i].kind != engine.RequestAbort {
 		return i
 	}

@@ -3,20 +3,20 @@ package saga
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // Own returns a copy of the call with its own words and its own output buffer, for a call that
 // outlives the caller's turn.
 func (c *Call) Clone() *Call {
 	clone := &Call{}
-	c.CloneInto(clone, &words.List{}, &reply.Writer{})
+	c.CloneInto(clone, &argbuf.List{}, &reply.Writer{})
 	return clone
 }
 
 // OwnInto is Own, but uses the memory of own's queue, of list and of out.
-func (c *Call) CloneInto(dst *Call, list *words.List, out *reply.Writer) {
+func (c *Call) CloneInto(dst *Call, list *argbuf.List, out *reply.Writer) {
 	queue := append(dst.Queue[:0], c.Queue...)
 	for i := range queue {
 		queue[i].Args = list.Clone(queue[i].Args)

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // Running has the scripts of a node that run by messages, each on a goroutine of its own. It
@@ -26,7 +26,7 @@ type ScriptTracker struct {
 	stopped   bool             // the node stops
 	announced bool             // other nodes know that one is slow
 	// others has the other nodes that run slow ones.
-	others map[directory.MemberNumber]busyNode
+	others map[topology.MemberNumber]busyNode
 }
 
 // busyNode is what another node has said last, and when.
@@ -137,7 +137,7 @@ func (r *ScriptTracker) Tick(now, threshold int64) (slow []SlowScript) {
 			slow = append(slow, SlowScript{s.client, s.executed, s.kind()})
 		}
 	}
-	maps.DeleteFunc(r.others, func(_ directory.MemberNumber, n busyNode) bool { return now-n.at > peerBusyTimeout })
+	maps.DeleteFunc(r.others, func(_ topology.MemberNumber, n busyNode) bool { return now-n.at > peerBusyTimeout })
 	r.updateBusy()
 	return slow
 }
@@ -175,18 +175,18 @@ func (r *ScriptTracker) Function() (call *FunctionCall, millis int64) {
 		return nil, 0
 	}
 	s := list[0]
-	return &FunctionCall{s.call.Name, words.Clone(s.call.Args)}, max(0, r.now-s.since)
+	return &FunctionCall{s.call.Name, argbuf.Clone(s.call.Args)}, max(0, r.now-s.since)
 }
 
 // forgetBusy is after how many milliseconds a node that says nothing more does not count as busy.
 const peerBusyTimeout = 2000
 
 // Elsewhere notes that another node runs slow scripts, or does not any more.
-func (r *ScriptTracker) SetPeerBusy(node directory.MemberNumber, busy ScriptKind) {
+func (r *ScriptTracker) SetPeerBusy(node topology.MemberNumber, busy ScriptKind) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.others == nil {
-		r.others = map[directory.MemberNumber]busyNode{}
+		r.others = map[topology.MemberNumber]busyNode{}
 	}
 	if r.others[node] = (busyNode{busy, r.now}); busy == NoScript {
 		delete(r.others, node)

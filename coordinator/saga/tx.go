@@ -1,13 +1,13 @@
 package saga
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // Program carries out one command that spans shards: it parses t.Args, runs
@@ -58,7 +58,7 @@ type Step struct {
 	Shard int
 	// Each, if not nil, are keys of Shard. Cmd, which only reads, runs on each of them, as the
 	// argument Key. Each is never changed, and its memory not used again.
-	Each words.Packed
+	Each argbuf.Packed
 	// Wait, if not nil, is added to the queue of the key, and Cmd does not run.
 	Wait *engine.Waiter
 	// Unheard tells that the program only looks whether the reply is an error, and may learn of
@@ -91,7 +91,7 @@ type Call struct {
 	Batch *Batch
 	// Node, if not nil, restricts commands whose rows say OfNode to the shards that this node
 	// has in that directory.
-	NodeScope *directory.Topology
+	NodeScope *topology.Topology
 	// Selected is called with the database at the end of EXEC, if a SELECT in it has changed
 	// that.
 	OnSelect func(db int)

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/generic"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // workspace is a private copy of keys that a script uses, at the coordinator. With it a script
@@ -209,7 +209,7 @@ func (d *workspace) do(t *Tx, steps []Step, w *reply.Writer) {
 
 // note makes a step pending.
 func (p *pendingWrites) add(s *Step) {
-	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: words.Clone(s.Args), Key: s.Key})
+	p.steps = append(p.steps, Step{Cmd: s.Cmd, Args: argbuf.Clone(s.Args), Key: s.Key})
 	for _, w := range s.Args {
 		p.size += len(w)
 	}

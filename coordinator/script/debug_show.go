@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	quoting "github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
-	quoting "github.com/troupedb/troupe/shard/words"
 	lua "github.com/yuin/gopher-lua"
 )
 

@@ -3,8 +3,8 @@ package script
 import (
 	"strings"
 
+	quoted "github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
-	quoted "github.com/troupedb/troupe/shard/words"
 )
 
 // Flags are what a script declares of itself in a first line such as

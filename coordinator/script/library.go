@@ -4,8 +4,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	quoted "github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/reply"
-	quoted "github.com/troupedb/troupe/shard/words"
 )
 
 // Library is a library of functions. It is immutable.

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 const (
@@ -67,13 +67,13 @@ func (e *Entry) Verify(dir string) error {
 
 // Folder is one that this process writes backups to.
 type Store struct {
-	fs      *disk.OS
+	fs      *vfs.OS
 	entries []Entry
 }
 
 // Open locks a folder, which it makes if there is none. Close must follow.
 func Open(dir string) (*Store, error) {
-	fs, err := disk.OpenOS(dir)
+	fs, err := vfs.OpenOS(dir)
 	if err != nil {
 		return nil, err
 	}

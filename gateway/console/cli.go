@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // maxRunText is the size at which the text of a reply is cut off. Indentation can make it far larger than the reply.
@@ -14,7 +14,7 @@ const maxRunText = 8 << 20
 const truncatedNote = "\n(the rest is too large for the console; use redis-cli)"
 
 // asCli writes a reply as redis-cli shows it to a person.
-func formatCLI(v wire.Value) string {
+func formatCLI(v client.Value) string {
 	var b strings.Builder
 	if writeCLI(&b, &v, ""); b.Len() > maxRunText {
 		return b.String()[:maxRunText] + truncatedNote
@@ -23,7 +23,7 @@ func formatCLI(v wire.Value) string {
 }
 
 // writeCli appends v to b, and stops once b is longer than maxRunText.
-func writeCLI(b *strings.Builder, v *wire.Value, indent string) {
+func writeCLI(b *strings.Builder, v *client.Value, indent string) {
 	if v.Nil || len(v.Elems) == 0 {
 		b.WriteString(scalarText(v))
 		return
@@ -41,17 +41,17 @@ func writeCLI(b *strings.Builder, v *wire.Value, indent string) {
 }
 
 // scalarText formats a value that has no elements.
-func scalarText(v *wire.Value) string {
+func scalarText(v *client.Value) string {
 	switch {
-	case v.Nil || v.Kind == wire.Null:
+	case v.Nil || v.Kind == client.Null:
 		return "(nil)"
 	case v.IsAggregate():
 		return "(empty array)"
-	case v.Kind == wire.Error || v.Kind == wire.BlobError:
+	case v.Kind == client.Error || v.Kind == client.BlobError:
 		return "(error) " + string(v.Text)
-	case v.Kind == wire.Int:
+	case v.Kind == client.Int:
 		return "(integer) " + string(v.Text)
-	case v.Kind == wire.Simple || v.Kind == wire.Verbatim || strings.Contains(string(v.Text), "\r\n"):
+	case v.Kind == client.Simple || v.Kind == client.Verbatim || strings.Contains(string(v.Text), "\r\n"):
 		return string(v.Text)
 	}
 	return strconv.Quote(string(v.Text))

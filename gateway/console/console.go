@@ -16,15 +16,15 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/connlimit"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/metrics"
-	"github.com/troupedb/troupe/gateway/netloop"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/settings"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // DefaultPort is that of redis_exporter, so that scrape jobs stay as they are.
@@ -51,9 +51,9 @@ type Config struct {
 	PortGiven  bool // Port must be used; otherwise any free port is
 	MaxConns   int  // open connections, at least 2
 	Server     *session.Server
-	Secret     auth.Secret                            // signs login tokens; the zero value is random
-	Certs      *certs.Source                          // nil: the page is http, else https
-	Connect    func(netloop.Opener) (net.Conn, error) // to the node, as a client
+	Secret     auth.Secret                              // signs login tokens; the zero value is random
+	Certs      *certs.Source                            // nil: the page is http, else https
+	Connect    func(eventloop.Opener) (net.Conn, error) // to the node, as a client
 	Log        *slog.Logger
 	Dir        string                        // of the node's log, "": it has none
 	CertExpiry func() time.Time              // nil: the node has no certificate
@@ -141,7 +141,7 @@ func (c *Console) routes() http.Handler {
 	mux.Handle("GET /log", c.guard.requireFullAccess(c.handleLog))
 	mux.Handle("GET /names", c.guard.requireViewer(c.handleKeyPatterns))
 	mux.Handle("GET /hot", c.guard.requireViewer(c.handleHotKeys))
-	mux.Handle("GET /settings", c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, settings.Describe()) }))
+	mux.Handle("GET /settings", c.guard.requireViewer(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, config.Describe()) }))
 	mux.Handle("POST /run", c.guard.requireViewer(c.handleRun))
 	mux.Handle("GET /", staticHandler())
 	return c.guard.checkOrigin(c.watcher.isConsoleOrigin, mux)
@@ -218,7 +218,7 @@ func (c *Console) handleHistory(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	nodes := c.watcher.gather(r.Context(), step, 0)
-	all := figures.Series{Step: step}
+	all := stats.Series{Step: step}
 	for i := range nodes {
 		all.Add(&nodes[i].History)
 	}
@@ -233,7 +233,7 @@ func writeJSON(w http.ResponseWriter, v any) {
 
 // commands sends how often all nodes together have run each command, and how long that took.
 func (c *Console) handleCommands(w http.ResponseWriter, r *http.Request) {
-	all := map[string]*figures.Command{}
+	all := map[string]*stats.Command{}
 	nodes := c.watcher.gather(r.Context(), 1, time.Now().Unix(), "COMMANDS")
 	for i := range nodes {
 		for _, command := range nodes[i].Commands {
@@ -245,8 +245,8 @@ func (c *Console) handleCommands(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	writeJSON(w, struct {
-		At       int64                       `json:"at"`
-		Commands map[string]*figures.Command `json:"commands"`
+		At       int64                     `json:"at"`
+		Commands map[string]*stats.Command `json:"commands"`
 	}{time.Now().UnixMilli(), all})
 }
 
@@ -263,8 +263,8 @@ func (c *Console) handleHotKeys(w http.ResponseWriter, r *http.Request) {
 
 // names sends which names take the memory of all nodes, as far as that is known.
 func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
-	var all figures.Patterns
-	sum, complete := figures.Survey{At: math.MaxInt64}, true
+	var all stats.Patterns
+	sum, complete := stats.Survey{At: math.MaxInt64}, true
 	for _, n := range c.watcher.gather(r.Context(), 1, time.Now().Unix(), "NAMES") {
 		if n.KeySurvey == nil {
 			continue
@@ -280,8 +280,8 @@ func (c *Console) handleKeyPatterns(w http.ResponseWriter, r *http.Request) {
 	if !complete {
 		sum.At = 0
 	}
-	sum.Patterns = filterReadable(userOf(r), all.List(), func(p figures.Pattern) string { return p.Name })
-	sum.Largest = filterReadable(userOf(r), sum.Largest, func(k figures.KeySize) string { return k.Name })
+	sum.Patterns = filterReadable(userOf(r), all.List(), func(p stats.Pattern) string { return p.Name })
+	sum.Largest = filterReadable(userOf(r), sum.Largest, func(k stats.KeySize) string { return k.Name })
 	writeJSON(w, sum)
 }
 
@@ -291,7 +291,7 @@ const logDays = 7
 // entry is a line of a node's log, or an event.
 type logEntry struct {
 	Node string `json:"node"` // "": of the whole cluster
-	figures.LogLine
+	stats.LogLine
 }
 
 // log sends what all nodes have said, and what has happened, the latest first.
@@ -300,7 +300,7 @@ func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 	d := c.cfg.Server.Env.Topology.Load()
 	for _, n := range c.watcher.gather(r.Context(), 60, time.Now().AddDate(0, 0, -logDays).Unix(), "LOG") {
 		name := strconv.Itoa(n.Number)
-		if m := d.Member(directory.MemberNumber(n.Number)); m != nil {
+		if m := d.Member(topology.MemberNumber(n.Number)); m != nil {
 			name = m.Name
 		}
 		for _, line := range n.Log {
@@ -308,7 +308,7 @@ func (c *Console) handleLog(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	for _, e := range c.watcher.journal.All() {
-		list = append(list, logEntry{LogLine: figures.LogLine{At: e.At, Message: e.Message}})
+		list = append(list, logEntry{LogLine: stats.LogLine{At: e.At, Message: e.Message}})
 	}
 	slices.SortStableFunc(list, func(a, b logEntry) int { return cmp.Compare(b.At, a.At) })
 	writeJSON(w, list)

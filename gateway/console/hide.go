@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/health"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -21,8 +21,8 @@ func filterReadable[S ~[]T, T any](u *acl.User, list S, key func(T) string) S {
 	return slices.DeleteFunc(list, func(v T) bool { return !u.MayRead([]byte(key(v))) })
 }
 
-func readableKeys(u *acl.User, list []figures.HotKey) []figures.HotKey {
-	return filterReadable(u, list, func(k figures.HotKey) string { return k.Name })
+func readableKeys(u *acl.User, list []stats.HotKey) []stats.HotKey {
+	return filterReadable(u, list, func(k stats.HotKey) string { return k.Name })
 }
 
 // hideInView returns a view, as JSON, without the keys that the user may not read.
@@ -76,18 +76,18 @@ func mayReveal(u *acl.User, info *command.Info) bool {
 }
 
 // hideInReply removes the keys that the user may not read from the reply to a command.
-func redactReply(u *acl.User, table *command.Table, args [][]byte, v *wire.Value) {
+func redactReply(u *acl.User, table *command.Table, args [][]byte, v *client.Value) {
 	info, _ := table.Resolve(args)
 	if info == nil || u.MayReadAll() {
 		return
 	}
-	if info.FullName == "randomkey" && v.Kind == wire.Bulk && !u.MayRead(v.Text) {
-		*v = wire.Value{Kind: wire.Bulk, Nil: true}
+	if info.FullName == "randomkey" && v.Kind == client.Bulk && !u.MayRead(v.Text) {
+		*v = client.Value{Kind: client.Bulk, Nil: true}
 	}
 	if !v.IsAggregate() {
 		return
 	}
-	name := func(key wire.Value) string { return string(key.Text) }
+	name := func(key client.Value) string { return string(key.Text) }
 	switch info.FullName {
 	case "keys", "cluster|getkeysinslot":
 		v.Elems = filterReadable(u, v.Elems, name)
@@ -95,12 +95,12 @@ func redactReply(u *acl.User, table *command.Table, args [][]byte, v *wire.Value
 		v.Elems[1].Elems = filterReadable(u, v.Elems[1].Elems, name)
 	case "slowlog|get":
 		const argsIndex = 3 // their place in an entry
-		v.Elems = slices.DeleteFunc(v.Elems, func(e wire.Value) bool { return !mayReadAllArgs(u, table, e.Elems[argsIndex].Elems) })
+		v.Elems = slices.DeleteFunc(v.Elems, func(e client.Value) bool { return !mayReadAllArgs(u, table, e.Elems[argsIndex].Elems) })
 	}
 }
 
 // readsOwnKeys tells whether a command of SLOWLOG has keys, and the user may read all that are shown.
-func mayReadAllArgs(u *acl.User, table *command.Table, elems []wire.Value) bool {
+func mayReadAllArgs(u *acl.User, table *command.Table, elems []client.Value) bool {
 	args := make([][]byte, len(elems))
 	for i := range elems {
 		args[i] = elems[i].Text

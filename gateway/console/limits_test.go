@@ -8,17 +8,17 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 func TestReplyTextIsLimited(t *testing.T) {
-	one := wire.Value{Kind: wire.Int, Text: []byte("1")}
-	array := func(elems ...wire.Value) wire.Value { return wire.Value{Kind: wire.Array, Elems: elems} }
+	one := client.Value{Kind: client.Int, Text: []byte("1")}
+	array := func(elems ...client.Value) client.Value { return client.Value{Kind: client.Array, Elems: elems} }
 	want := "1) 1) (integer) 1\n   2) (empty array)\n2) (integer) 1"
 	if got := formatCLI(array(array(one, array()), one)); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	v := array(slices.Repeat([]wire.Value{one}, 100000)...)
+	v := array(slices.Repeat([]client.Value{one}, 100000)...)
 	for range 62 {
 		v = array(v)
 	}

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/wire"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 )
@@ -144,10 +144,10 @@ func (c *Console) send(o *runRequest, args [][]byte) runResult {
 	if err != nil {
 		return failed("This node does not take connections: " + err.Error())
 	}
-	conn := wire.NewConn(&limitedConn{sock, maxRunReply})
+	conn := client.NewConn(&limitedConn{sock, maxRunReply})
 	defer conn.Close()
 	for _, first := range setupCommands(o.DB) {
-		if v, err := conn.Do(setupTimeout, first...); err != nil || v.Kind == wire.Error {
+		if v, err := conn.Do(setupTimeout, first...); err != nil || v.Kind == client.Error {
 			return failed("This node does not let its own page in: " + string(v.Text))
 		}
 	}
@@ -160,7 +160,7 @@ func (c *Console) send(o *runRequest, args [][]byte) runResult {
 		return failed("No answer: " + err.Error())
 	}
 	redactReply(o.user, c.cfg.Server.Table, args, &v)
-	return runResult{Text: formatCLI(v), Value: jsonValue(v), Failed: v.Kind == wire.Error || v.Kind == wire.BlobError}
+	return runResult{Text: formatCLI(v), Value: jsonValue(v), Failed: v.Kind == client.Error || v.Kind == client.BlobError}
 }
 
 func setupCommands(db int) [][]string {
@@ -172,9 +172,9 @@ func setupCommands(db int) [][]string {
 }
 
 // plain is a reply as JSON has it.
-func jsonValue(v wire.Value) any {
+func jsonValue(v client.Value) any {
 	switch {
-	case v.Nil || v.Kind == wire.Null:
+	case v.Nil || v.Kind == client.Null:
 		return nil
 	case v.IsAggregate():
 		list := make([]any, len(v.Elems))
@@ -182,7 +182,7 @@ func jsonValue(v wire.Value) any {
 			list[i] = jsonValue(v.Elems[i])
 		}
 		return list
-	case v.Kind == wire.Int || v.Kind == wire.Double:
+	case v.Kind == client.Int || v.Kind == client.Double:
 		return json.Number(v.Text)
 	}
 	return string(v.Text)

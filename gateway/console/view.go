@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -26,9 +26,9 @@ type view struct {
 	Second            secondStats           `json:"second"` // of all nodes together
 	Tasks             []task                `json:"work"`
 	Events            []health.Event        `json:"events"`  // the latest first
-	Hot               []figures.HotKey      `json:"hot"`     // the keys that take most time
+	Hot               []stats.HotKey        `json:"hot"`     // the keys that take most time
 	Planned           []session.PlannedMove `json:"planned"` // what a rebalance would move; the reasons are in words
-	Baseline          *figures.Baseline     `json:"usual"`   // nil: it is not known of all nodes yet
+	Baseline          *stats.Baseline       `json:"usual"`   // nil: it is not known of all nodes yet
 	ReplicationFactor int                   `json:"copies"`  // how many nodes are to have each key
 	Limit             int64                 `json:"limit"`   // bytes of memory that all nodes together may use
 	Commands          shellCommands         `json:"commands"`
@@ -52,19 +52,19 @@ func commandsFor(t suggest.Target, st *session.ClusterStatus) shellCommands {
 
 // node is one node: what the catalog says of it, and what it says itself.
 type nodeView struct {
-	Number   directory.MemberNumber   `json:"number"`
-	Name     string                   `json:"name"`
-	Zone     string                   `json:"zone"`
-	State    string                   `json:"state"`
-	Since    int64                    `json:"since"`
-	Address  string                   `json:"address"` // that clients connect to
-	Console  string                   `json:"console"` // The address of its page, or "" if it has none.
-	IsLeader bool                     `json:"leads"`   // the catalog
-	IsVoter  bool                     `json:"votes"`
-	Witness  bool                     `json:"witness"` // it keeps no keys
-	Shards   int                      `json:"shards"`
-	InSync   []directory.MemberNumber `json:"copied_by"`
-	Syncing  []directory.MemberNumber `json:"filled_at"`
+	Number   topology.MemberNumber   `json:"number"`
+	Name     string                  `json:"name"`
+	Zone     string                  `json:"zone"`
+	State    string                  `json:"state"`
+	Since    int64                   `json:"since"`
+	Address  string                  `json:"address"` // that clients connect to
+	Console  string                  `json:"console"` // The address of its page, or "" if it has none.
+	IsLeader bool                    `json:"leads"`   // the catalog
+	IsVoter  bool                    `json:"votes"`
+	Witness  bool                    `json:"witness"` // it keeps no keys
+	Shards   int                     `json:"shards"`
+	InSync   []topology.MemberNumber `json:"copied_by"`
+	Syncing  []topology.MemberNumber `json:"filled_at"`
 	nodeReport
 }
 
@@ -80,12 +80,12 @@ type nodeReport struct {
 
 // shard is one shard. Its copies are where those of its owner are.
 type shardView struct {
-	Primary directory.MemberNumber `json:"owner"`
-	Up      bool                   `json:"up"`
-	To      directory.MemberNumber `json:"to,omitempty"` // where it moves
-	Keys    int64                  `json:"keys"`
-	Bytes   int64                  `json:"bytes"`
-	Rate    int64                  `json:"work"` // commands a second
+	Primary topology.MemberNumber `json:"owner"`
+	Up      bool                  `json:"up"`
+	To      topology.MemberNumber `json:"to,omitempty"` // where it moves
+	Keys    int64                 `json:"keys"`
+	Bytes   int64                 `json:"bytes"`
+	Rate    int64                 `json:"work"` // commands a second
 }
 
 // second is what was measured in one, as figures.Values has it. Durations are in milliseconds.
@@ -113,14 +113,14 @@ type task struct {
 	SecondsLeft float64 `json:"left"` // seconds, -1: not known
 }
 
-func newSecondStats(m *figures.Sample) secondStats {
+func newSecondStats(m *stats.Sample) secondStats {
 	if m == nil {
-		m = &figures.Sample{}
+		m = &stats.Sample{}
 	}
 	v, millis := &m.Values, func(part float64) float64 { return float64(m.Latency.Percentile(part).Microseconds()) / 1000 }
 	return secondStats{
-		Commands: v[figures.Commands], Reads: v[figures.Reads], Errors: v[figures.Errors], In: v[figures.BytesIn], Out: v[figures.BytesOut],
-		Memory: v[figures.Memory], Clients: v[figures.Clients], CPU: v[figures.CPU],
+		Commands: v[stats.Commands], Reads: v[stats.Reads], Errors: v[stats.Errors], In: v[stats.BytesIn], Out: v[stats.BytesOut],
+		Memory: v[stats.Memory], Clients: v[stats.Clients], CPU: v[stats.CPU],
 		P50: millis(0.5), P99: millis(0.99), Max: millis(1), Latency: m.Latency.Pairs(),
 	}
 }
@@ -133,7 +133,7 @@ func (w *watcher) buildView(st *session.ClusterStatus, now time.Time) *view {
 	}
 	c := health.Cluster{Status: st, Now: v.At, Target: w.srv.Target()}
 	v.Commands = commandsFor(c.Target, st)
-	var all figures.Sample
+	var all stats.Sample
 	machines := map[string]bool{} // whose memory is counted: several nodes may share it
 	for i := range st.Nodes {
 		n := newNodeView(st, &st.Nodes[i])
@@ -189,11 +189,11 @@ func plannedMoves(st *session.ClusterStatus) []session.PlannedMove {
 	return moves
 }
 
-func clusterBaseline(nodes []figures.Node) *figures.Baseline {
+func clusterBaseline(nodes []stats.Node) *stats.Baseline {
 	if len(nodes) == 0 {
 		return nil
 	}
-	sum := &figures.Baseline{Daily: true}
+	sum := &stats.Baseline{Daily: true}
 	for i := range nodes {
 		if nodes[i].Vitals.Baseline == nil {
 			return nil

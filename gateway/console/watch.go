@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/conn"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -39,22 +39,22 @@ type watcher struct {
 
 	mu      sync.Mutex
 	viewers map[chan []byte]bool
-	reports map[directory.MemberNumber]*statsReport
-	pending map[directory.MemberNumber]bool // those whose answers are awaited
+	reports map[topology.MemberNumber]*statsReport
+	pending map[topology.MemberNumber]bool // those whose answers are awaited
 	tasks   taskTracker
 }
 
 // told is what a node said last.
 type statsReport struct {
 	at          time.Time
-	node        *figures.Node
-	incarnation directory.IncarnationID
+	node        *stats.Node
+	incarnation topology.IncarnationID
 }
 
 func newWatcher(cfg *Config) *watcher {
 	return &watcher{
 		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), statsCommand: cfg.Server.Table.ByFullName([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
-		reports: map[directory.MemberNumber]*statsReport{}, pending: map[directory.MemberNumber]bool{},
+		reports: map[topology.MemberNumber]*statsReport{}, pending: map[topology.MemberNumber]bool{},
 	}
 }
 
@@ -89,7 +89,7 @@ func (w *watcher) run(ctx context.Context) {
 }
 
 // notice tells the journal, the log and subscribers what has happened between two states of the catalog.
-func (w *watcher) publishEvents(before, d *directory.Topology) {
+func (w *watcher) publishEvents(before, d *topology.Topology) {
 	for _, e := range w.journal.Observe(d, time.Now().UnixMilli()) {
 		if e.IsLoadBalancing() && d.Leader == d.Self {
 			w.cfg.Log.Warn(e.Message)
@@ -105,7 +105,7 @@ func (w *watcher) publishEvents(before, d *directory.Topology) {
 
 // guard does what is due for alerts at a glance. The leader raises them, and so does a node that has lost touch with it.
 // Whoever has raised one tells of its end.
-func (w *watcher) checkAlerts(ctx context.Context, d *directory.Topology, tick int) {
+func (w *watcher) checkAlerts(ctx context.Context, d *topology.Topology, tick int) {
 	if tick == 0 {
 		w.probe()
 	}
@@ -121,7 +121,7 @@ func (w *watcher) checkAlerts(ctx context.Context, d *directory.Topology, tick i
 // probe finds out what only the file system knows.
 func (w *watcher) probe() {
 	if w.cfg.Dir != "" {
-		w.srv.Samples.DiskUsage.Store(int64(1000 * figures.DiskUsed(w.cfg.Dir)))
+		w.srv.Samples.DiskUsage.Store(int64(1000 * stats.DiskUsed(w.cfg.Dir)))
 	}
 	if w.cfg.CertExpiry != nil {
 		w.srv.Samples.CertExpiry.Store(w.cfg.CertExpiry().UnixMilli())
@@ -130,7 +130,7 @@ func (w *watcher) probe() {
 
 // cutOff returns the nodes whose processes have answered once, and to which there is no stream now. That is known at
 // once when a process is killed, seconds before gossip says so.
-func (w *watcher) disconnectedNodes() (nodes []directory.MemberNumber) {
+func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	d := w.srv.Env.Topology.Load()
@@ -150,7 +150,7 @@ func (w *watcher) statsArgs(step, since int64) [][]byte {
 // askAll asks each node that does not owe an answer.
 func (w *watcher) pollNodes(now time.Time) {
 	args := w.statsArgs(1, now.Unix()-lookbackSeconds)
-	w.storeReport(conn.NodeStats(w.srv, args))
+	w.storeReport(commands.NodeStats(w.srv, args))
 	for _, n := range w.srv.Peers() {
 		w.mu.Lock()
 		pending := w.pending[n]
@@ -159,7 +159,7 @@ func (w *watcher) pollNodes(now time.Time) {
 		if pending {
 			continue
 		}
-		w.srv.Query([]directory.MemberNumber{n}, w.statsCommand, args, nil, func(a session.PeerReplies) {
+		w.srv.Query([]topology.MemberNumber{n}, w.statsCommand, args, nil, func(a session.PeerReplies) {
 			eachNode(a, w.storeReport)
 			w.mu.Lock()
 			delete(w.pending, n)
@@ -169,9 +169,9 @@ func (w *watcher) pollNodes(now time.Time) {
 }
 
 // eachNode calls f with what each node has answered. A node that answers with an error is left out.
-func eachNode(a session.PeerReplies, f func(*figures.Node)) {
-	a.Each(func(_ directory.MemberNumber, v reply.Value) {
-		n := &figures.Node{}
+func eachNode(a session.PeerReplies, f func(*stats.Node)) {
+	a.Each(func(_ topology.MemberNumber, v reply.Value) {
+		n := &stats.Node{}
 		if !v.IsError() && json.Unmarshal(v.Bulk, n) == nil {
 			f(n)
 		}
@@ -179,14 +179,14 @@ func eachNode(a session.PeerReplies, f func(*figures.Node)) {
 }
 
 // take keeps what a node has told.
-func (w *watcher) storeReport(f *figures.Node) {
+func (w *watcher) storeReport(f *stats.Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := &statsReport{at: time.Now(), node: f}
-	if m := w.srv.Env.Topology.Load().Member(directory.MemberNumber(f.Number)); m != nil && w.srv.Loading() == "" {
+	if m := w.srv.Env.Topology.Load().Member(topology.MemberNumber(f.Number)); m != nil && w.srv.Loading() == "" {
 		next.incarnation = m.IncarnationID
 	}
-	w.reports[directory.MemberNumber(f.Number)] = next
+	w.reports[topology.MemberNumber(f.Number)] = next
 }
 
 // look puts together what is known now.
@@ -205,13 +205,13 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 		defer cancel()
 		if st, err := c.Status(ctx); err == nil {
 			cut := w.disconnectedNodes()
-			st.ApplyLocalView(st.Quorum, func(n directory.MemberNumber) bool { return slices.Contains(cut, n) })
+			st.ApplyLocalView(st.Quorum, func(n topology.MemberNumber) bool { return slices.Contains(cut, n) })
 			return st
 		}
 	}
 	d := *w.srv.Env.Topology.Load()
 	if len(d.Members) == 0 { // a node on its own
-		d.Members = []directory.Member{{Number: d.Self, Name: "this node", Status: directory.Status{State: directory.Up}}}
+		d.Members = []topology.Member{{Number: d.Self, Name: "this node", Status: topology.Status{State: topology.Up}}}
 	}
 	st := session.StatusOf(&d)
 	if self := st.Node(d.Self); self != nil {
@@ -221,19 +221,19 @@ func (w *watcher) status(ctx context.Context) *session.ClusterStatus {
 }
 
 // gather asks all nodes, and waits for them. One that does not answer in time is missing.
-func (w *watcher) gather(ctx context.Context, step, since int64, more ...string) []figures.Node {
+func (w *watcher) gather(ctx context.Context, step, since int64, more ...string) []stats.Node {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout/2)
 	defer cancel()
 	args := w.statsArgs(step, since)
 	for _, word := range more {
 		args = append(args, []byte(word))
 	}
-	all := []figures.Node{*conn.NodeStats(w.srv, args)}
+	all := []stats.Node{*commands.NodeStats(w.srv, args)}
 	responses := make(chan session.PeerReplies, 1)
 	w.srv.Query(w.srv.Peers(), w.statsCommand, args, nil, func(a session.PeerReplies) { responses <- a })
 	select {
 	case a := <-responses:
-		eachNode(a, func(f *figures.Node) { all = append(all, *f) })
+		eachNode(a, func(f *stats.Node) { all = append(all, *f) })
 	case <-ctx.Done():
 	}
 	return all

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 )
 
 // jobsOf returns what the cluster is doing that takes long.
-func jobsOf(st *session.ClusterStatus, nodes []figures.Node) []figures.Job {
+func jobsOf(st *session.ClusterStatus, nodes []stats.Node) []stats.Job {
 	all, keys := movesOf(st), int64(0)
 	for i := range nodes {
 		for _, s := range nodes[i].Shards {
@@ -29,10 +29,10 @@ func jobsOf(st *session.ClusterStatus, nodes []figures.Node) []figures.Job {
 	}
 	for i := range nodes {
 		for _, j := range nodes[i].Jobs {
-			if j.Left == figures.RemainingKeys {
+			if j.Left == stats.RemainingKeys {
 				j.Left = max(0, keys-j.Done)
 			}
-			j.Name = health.NameOf(st, directory.MemberNumber(nodes[i].Number)) + ": " + j.Name
+			j.Name = health.NameOf(st, topology.MemberNumber(nodes[i].Number)) + ": " + j.Name
 			all = append(all, j)
 		}
 	}
@@ -41,14 +41,14 @@ func jobsOf(st *session.ClusterStatus, nodes []figures.Node) []figures.Job {
 
 // movesOf returns a job for each node that is drained, and one for each other reason for which shards move. Moves that
 // have not begun count, too.
-func movesOf(st *session.ClusterStatus) (all []figures.Job) {
-	add := func(why string, from directory.MemberNumber, done, left int64) {
+func movesOf(st *session.ClusterStatus) (all []stats.Job) {
+	add := func(why string, from topology.MemberNumber, done, left int64) {
 		reason := health.MoveReason(why)
-		job := figures.Job{Name: "Move shards", Reason: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
+		job := stats.Job{Name: "Move shards", Reason: strings.ToUpper(reason[:1]) + reason[1:], Unit: "keys"}
 		if why == "evacuate" {
 			job.Name, job.Reason = "Drain "+health.NameOf(st, from), "It leaves the cluster, so the others take its shards"
 		}
-		at := slices.IndexFunc(all, func(j figures.Job) bool { return j.Name == job.Name && j.Reason == job.Reason })
+		at := slices.IndexFunc(all, func(j stats.Job) bool { return j.Name == job.Name && j.Reason == job.Reason })
 		if at < 0 {
 			at, all = len(all), append(all, job)
 		}
@@ -86,7 +86,7 @@ type taskProgress struct {
 }
 
 // look returns how far jobs are, and names one that has stalled.
-func (p *taskTracker) update(jobs []figures.Job, now time.Time) (all []task, stalled string) {
+func (p *taskTracker) update(jobs []stats.Job, now time.Time) (all []task, stalled string) {
 	before := p.jobs
 	if now.Sub(p.updated) > taskExpiry {
 		before = nil
@@ -109,7 +109,7 @@ func (p *taskTracker) update(jobs []figures.Job, now time.Time) (all []task, sta
 	return all, stalled
 }
 
-func (c *taskProgress) task(j *figures.Job, now time.Time) task {
+func (c *taskProgress) task(j *stats.Job, now time.Time) task {
 	done := c.total - c.left
 	w := task{Name: j.Name, Reason: j.Reason, SecondsLeft: -1, Fraction: float64(done) / float64(max(c.total, 1)),
 		Progress: fmt.Sprintf("%s of %s %s", health.FormatCount(done), health.FormatCount(c.total), j.Unit)}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -13,7 +13,7 @@ func TestDrainHasOneBar(t *testing.T) {
 	var p taskTracker
 	began := time.Now()
 	look := func(second int, sent int64) ([]task, string) { // of four shards with 1,000 keys each
-		st, moving := session.StatusOf(directory.SingleNode(directory.EvenSlots(4))), int(sent/1000)
+		st, moving := session.StatusOf(topology.SingleNode(topology.EvenSlots(4))), int(sent/1000)
 		st.Moves = []session.MoveStatus{{Shard: moving, From: 1, Reason: "evacuate", KeysSent: sent % 1000, KeysLeft: 1000 - sent%1000}}
 		for i := moving + 1; i < 4; i++ {
 			st.Shards[i].Keys, st.Planned = 1000, append(st.Planned, session.PlannedMove{Shard: i, From: 1, Reason: "evacuate"})

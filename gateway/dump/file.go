@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // File is the file in which a node saves the keys of its cluster. It never replaces a file with data that the cluster
@@ -116,7 +116,7 @@ func (f *File) Write(ctx context.Context, current Lineage, write func(io.Writer)
 	}
 	defer temp.Close()           // fill has synced it
 	defer os.Remove(temp.Name()) // it has another name by then, if all went well
-	_ = disk.Lock(temp)          // Where files cannot be locked, RemoveAbandoned removes none.
+	_ = vfs.Lock(temp)           // Where files cannot be locked, RemoveAbandoned removes none.
 	if err := errors.Join(writeAndSync(temp, write), ctx.Err()); err != nil {
 		return "", err
 	}
@@ -145,7 +145,7 @@ func (f *File) RemoveAbandoned() (err error) {
 		if openErr != nil {
 			continue // It was just renamed, or belongs to another user.
 		}
-		if disk.Lock(temp) == nil {
+		if vfs.Lock(temp) == nil {
 			err = errors.Join(err, os.Remove(temp.Name()))
 		}
 		temp.Close()

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -86,7 +86,7 @@ func (m *progressReader) Read(b []byte) (int, error) {
 // Read reads an RDB file, for a cluster with so many shards.
 func Read(in io.Reader, shards int, cfg *engine.Config) (*Content, error) {
 	now := time.Now().UnixMilli()
-	f, slots := newLoader(shards, cfg, now), directory.EvenSlots(shards)
+	f, slots := newLoader(shards, cfg, now), topology.EvenSlots(shards)
 	sum, err := rdb.Read(in, rdb.Options{Config: cfg, Now: now, Shards: shards, Shard: slots.Shard, Emit: f.enqueue})
 	keys, loadErr := f.finish()
 	c := &Content{Summary: sum, Shards: f.data}
@@ -131,7 +131,7 @@ func newLoader(shards int, cfg *engine.Config, now int64) *loader {
 	}
 	makers := shard.Makers()
 	for i := range f.data {
-		first, count := directory.SlotRange(i, shards)
+		first, count := topology.SlotRange(i, shards)
 		f.data[i] = keyspace.New(first, count, rand.Uint64())
 		f.data[i].SetAccessPolicy(cfg.AccessPolicy)
 		f.data[i].Advance(now)

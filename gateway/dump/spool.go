@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -80,7 +80,7 @@ func (s *Spool) Size() int64 {
 // With calls f with the keys of a shard, after the last Add. They are valid during the call. Their time stands at 0, so that
 // none has expired.
 func (s *Spool) WithShard(ctx context.Context, index int, f func(*keyspace.Keyspace) error) error {
-	first, count := directory.SlotRange(index, len(s.extents))
+	first, count := topology.SlotRange(index, len(s.extents))
 	ks := keyspace.New(first, count, rand.Uint64())
 	defer ks.Close()
 	m := keyspace.NewImport(ks, shard.Makers())

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -22,13 +22,13 @@ type partition struct {
 func (c *Cluster) partitions() (all []partition) {
 	st := c.Status
 	for i := range c.Nodes {
-		from := st.Node(directory.MemberNumber(c.Nodes[i].Number))
-		if from == nil || from.State == directory.Down.String() || !st.Quorum {
+		from := st.Node(topology.MemberNumber(c.Nodes[i].Number))
+		if from == nil || from.State == topology.Down.String() || !st.Quorum {
 			continue
 		}
 		for j := range st.Nodes {
 			to := &st.Nodes[j]
-			if millis := c.Nodes[i].Vitals.Unreachable[int(to.Number)]; millis >= partitionMillis && to.State != directory.Down.String() {
+			if millis := c.Nodes[i].Vitals.Unreachable[int(to.Number)]; millis >= partitionMillis && to.State != topology.Down.String() {
 				all = append(all, partition{from, to, millis})
 			}
 		}
@@ -37,7 +37,7 @@ func (c *Cluster) partitions() (all []partition) {
 }
 
 // cutOff tells whether a node is silent only for the one that is asked.
-func (c *Cluster) partitionedFrom(n directory.MemberNumber) bool {
+func (c *Cluster) partitionedFrom(n topology.MemberNumber) bool {
 	return slices.ContainsFunc(c.partitions(), func(w partition) bool { return w.from.Number == c.Status.Self && w.to.Number == n })
 }
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 func TestWayCut(t *testing.T) {
@@ -25,14 +25,14 @@ func TestWayCut(t *testing.T) {
 		"a copy lacks":     {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, "way_cut", "cannot copy them"},
 		"for a moment":     {ways{1: {2: 1000}}, nothing, "well", ""},
 		"it may have died": {ways{1: {2: 1000}}, die, "shards_unserved", ""},
-		"it is down":       {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { die(st); st.Nodes[1].State = directory.Down.String() }, "shards_unserved", ""},
+		"it is down":       {ways{1: {2: 9000}}, func(st *session.ClusterStatus) { die(st); st.Nodes[1].State = topology.Down.String() }, "shards_unserved", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := &Cluster{Status: three(2), Now: 100_000}
 			cluster.Status.Self = 1
 			c.change(cluster.Status)
 			for n := 1; n <= 3; n++ {
-				cluster.Nodes = append(cluster.Nodes, figures.Node{Number: n, Vitals: figures.Vitals{Connectivity: figures.Connectivity{Unreachable: c.lost[n]}}})
+				cluster.Nodes = append(cluster.Nodes, stats.Node{Number: n, Vitals: stats.Vitals{Connectivity: stats.Connectivity{Unreachable: c.lost[n]}}})
 			}
 			all := Evaluate(cluster)
 			text := fmt.Sprint(all)

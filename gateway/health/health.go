@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -43,9 +43,9 @@ type Finding struct {
 // Cluster is what is judged.
 type Cluster struct {
 	Status  *session.ClusterStatus
-	Nodes   []figures.Node // those that have answered lately
-	Stalled string         // long work that has made no progress for a minute, "": there is none
-	Now     int64          // Unix milliseconds
+	Nodes   []stats.Node // those that have answered lately
+	Stalled string       // long work that has made no progress for a minute, "": there is none
+	Now     int64        // Unix milliseconds
 	// Target is the node that suggested commands connect to.
 	Target suggest.Target
 }
@@ -101,7 +101,7 @@ func (f *Finding) merge(other *Finding) *Finding {
 // cannot be removed yet. The first suggestion becomes the finding's cure. Later ones are returned as a sentence.
 func (f *Finding) suggestRemoval(label string, n *session.NodeStatus) (sentence string) {
 	switch {
-	case n.State != directory.Down.String():
+	case n.State != topology.Down.String():
 	case f.Action == "":
 		f.withAction(label, "TROUPE FORGET "+DisplayName(n))
 	default:
@@ -324,7 +324,7 @@ func healthyFinding(c *Cluster) Finding {
 // emptied says which node has been drained, "" if none has.
 func drainedNodeMessage(st *session.ClusterStatus) string {
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.State == directory.Leaving.String() && st.Drained(n) {
+		if n := &st.Nodes[i]; n.State == topology.Leaving.String() && st.Drained(n) {
 			return DisplayName(n) + " is empty: safe to switch off."
 		}
 	}
@@ -344,7 +344,7 @@ func (c *Cluster) totalKeys() (keys int64) {
 func quorumCriticalNode(st *session.ClusterStatus) *session.NodeStatus {
 	var voters []*session.NodeStatus
 	for _, n := range st.Voters {
-		if v := st.Node(n); v != nil && v.State == directory.Up.String() {
+		if v := st.Node(n); v != nil && v.State == topology.Up.String() {
 			voters = append(voters, v)
 		}
 	}

@@ -4,22 +4,22 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/placement"
-	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // three returns a cluster of three nodes that have four shards each, with copies of each other's.
 func three(copies int) *session.ClusterStatus {
-	st := &session.ClusterStatus{Quorum: true, Voters: []directory.MemberNumber{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: copies}}
+	st := &session.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: copies}}
 	for i := range 12 {
-		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: directory.MemberNumber(i%3 + 1), Up: true})
+		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: topology.MemberNumber(i%3 + 1), Up: true})
 	}
 	for i, name := range []string{"a", "b", "c"} {
-		n := session.NodeStatus{Number: directory.MemberNumber(i + 1), Name: name, State: "up", NodeData: session.NodeData{Shards: 4}}
+		n := session.NodeStatus{Number: topology.MemberNumber(i + 1), Name: name, State: "up", NodeData: session.NodeData{Shards: 4}}
 		if copies > 1 {
-			n.InSync = []directory.MemberNumber{directory.MemberNumber((i+1)%3 + 1)}
+			n.InSync = []topology.MemberNumber{topology.MemberNumber((i+1)%3 + 1)}
 		}
 		st.Nodes = append(st.Nodes, n)
 	}
@@ -43,13 +43,13 @@ func TestJudge(t *testing.T) {
 		cure   string
 	}{
 		"well":         {2, func(*session.ClusterStatus) {}, OK, []string{"Nothing needs you", "12 shards are served and copied, on 3 of 3 nodes"}, ""},
-		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{2} }, OK, []string{"If b stops, the rest waits"}, ""},
-		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{1, 2} }, OK, []string{"until more nodes have a vote"}, ""},
-		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []directory.MemberNumber{3} }, OK, []string{"still being filled"}, ""},
+		"one voter":    {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{2} }, OK, []string{"If b stops, the rest waits"}, ""},
+		"just founded": {2, func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1, 2} }, OK, []string{"until more nodes have a vote"}, ""},
+		"a third copy": {3, func(st *session.ClusterStatus) { st.Nodes[0].Syncing = []topology.MemberNumber{3} }, OK, []string{"still being filled"}, ""},
 		"two and a witness": {2, func(st *session.ClusterStatus) {
 			st.Nodes[2] = session.NodeStatus{Number: 3, Name: "c", State: "up", NodeData: session.NodeData{Witness: true}}
 			for i := range st.Shards {
-				st.Shards[i].Primary = directory.MemberNumber(i%2 + 1)
+				st.Shards[i].Primary = topology.MemberNumber(i%2 + 1)
 			}
 		}, OK,
 			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
@@ -75,7 +75,7 @@ func TestJudge(t *testing.T) {
 			st := three(c.copies)
 			c.change(st)
 			if strings.HasPrefix(c.cure, "TROUPE FORGET") { // Only a node that is down can be removed.
-				st.Nodes[1].State = directory.Down.String()
+				st.Nodes[1].State = topology.Down.String()
 			}
 			f := Evaluate(&Cluster{Status: st, Now: 100_000})[0]
 			for _, says := range c.says {
@@ -92,16 +92,16 @@ func TestJudge(t *testing.T) {
 
 // TestRest: nothing is copied in the place of a node that rests, and nobody is told otherwise.
 func TestRest(t *testing.T) {
-	for _, state := range []directory.State{directory.Leaving, directory.Down} {
-		d := &directory.Topology{Slots: directory.EvenSlots(3), ReplicationFactor: 2, Voters: []directory.MemberNumber{1, 2, 3}}
+	for _, state := range []topology.State{topology.Leaving, topology.Down} {
+		d := &topology.Topology{Slots: topology.EvenSlots(3), ReplicationFactor: 2, Voters: []topology.MemberNumber{1, 2, 3}}
 		for i, name := range []string{"a", "b", "c"} {
-			m := directory.Member{Number: directory.MemberNumber(i + 1), Name: name, Status: directory.Status{State: directory.Up}}
-			m.IncarnationID = directory.IncarnationID(i + 1)
+			m := topology.Member{Number: topology.MemberNumber(i + 1), Name: name, Status: topology.Status{State: topology.Up}}
+			m.IncarnationID = topology.IncarnationID(i + 1)
 			d.Members = append(d.Members, m)
 		}
 		d.Members[1].State, d.Members[1].Restarting = state, true
-		d.Members[2].InSync[0] = directory.Replica{Member: 1, IncarnationID: 1}
-		d.Assignments = []directory.Assignment{{Primary: 1}, {Primary: 3, PreferredPrimary: 2, UnderReplicated: true}, {Primary: 3}}
+		d.Members[2].InSync[0] = topology.Replica{Member: 1, IncarnationID: 1}
+		d.Assignments = []topology.Assignment{{Primary: 1}, {Primary: 3, PreferredPrimary: 2, UnderReplicated: true}, {Primary: 3}}
 		st := session.StatusOf(d)
 		for _, n := range st.Nodes {
 			if len(n.Syncing) > 0 {
@@ -116,8 +116,8 @@ func TestRest(t *testing.T) {
 }
 
 func TestVitals(t *testing.T) {
-	type node = figures.Node
-	usual := &figures.Baseline{P99: figures.Range{0.5, 1}}
+	type node = stats.Node
+	usual := &stats.Baseline{P99: stats.Range{0.5, 1}}
 	for want, change := range map[string]func(*node){
 		"b has used 91 %":           func(n *node) { n.MemoryLimit = 100 },
 		"All is well.":              func(n *node) { n.MemoryLimit, n.Vitals.Evicts = 100, true },
@@ -135,11 +135,11 @@ func TestVitals(t *testing.T) {
 		"expires in 3 days":         func(n *node) { n.Vitals.CertExpiry = 3 * 86_400_000 },
 		"One key takes 70 MB":       func(n *node) { n.Vitals.LargestKey.Bytes = 70e6 },
 		"has met a defect":          func(n *node) { n.Vitals.Panics = 1 },
-		"One key takes 50 % of all": func(n *node) { n.HotKeys, n.Vitals.KeyTime = []figures.HotKey{{Name: "k", Busy: 0.2}}, 0.4 },
-		"Nothing needs you.":        func(n *node) { n.HotKeys, n.Vitals.KeyTime = []figures.HotKey{{Name: "waited for", Busy: 1}}, 4 },
-		"Shard 4 runs 12.0 times":   func(n *node) { n.Shards = []figures.Shard{{Shard: 4, Rate: 50_000}} },
+		"One key takes 50 % of all": func(n *node) { n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "k", Busy: 0.2}}, 0.4 },
+		"Nothing needs you.":        func(n *node) { n.HotKeys, n.Vitals.KeyTime = []stats.HotKey{{Name: "waited for", Busy: 1}}, 4 },
+		"Shard 4 runs 12.0 times":   func(n *node) { n.Shards = []stats.Shard{{Shard: 4, Rate: 50_000}} },
 	} {
-		n := node{Number: 2, MemoryLimit: 1000, History: figures.Series{Step: 1, Samples: []figures.Sample{{Values: figures.Values{figures.Memory: 91, figures.Clients: 9000, figures.CPU: 0.3}}}}}
+		n := node{Number: 2, MemoryLimit: 1000, History: stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 91, stats.Clients: 9000, stats.CPU: 0.3}}}}}
 		change(&n)
 		if f := Evaluate(&Cluster{Status: three(2), Nodes: []node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]; !strings.Contains(f.Summary, want) {
 			t.Errorf("got %+v, want %s", f, want)
@@ -149,10 +149,10 @@ func TestVitals(t *testing.T) {
 
 // TestJournal tells what has changed between two directories.
 func TestJournal(t *testing.T) {
-	at := func(epoch uint64, change func(*directory.Topology)) *directory.Topology {
-		d := &directory.Topology{Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]directory.Assignment, 6)}
+	at := func(epoch uint64, change func(*topology.Topology)) *topology.Topology {
+		d := &topology.Topology{Epoch: epoch, ClusterID: "x", ReplicationFactor: 1, Assignments: make([]topology.Assignment, 6)}
 		for i, name := range []string{"a", "b"} {
-			d.Members = append(d.Members, directory.Member{Number: directory.MemberNumber(i + 1), Name: name, Incarnation: 1, Status: directory.Status{State: directory.Up}})
+			d.Members = append(d.Members, topology.Member{Number: topology.MemberNumber(i + 1), Name: name, Incarnation: 1, Status: topology.Status{State: topology.Up}})
 		}
 		for i := range d.Assignments {
 			d.Assignments[i].Primary = 1
@@ -160,8 +160,8 @@ func TestJournal(t *testing.T) {
 		change(d)
 		return d
 	}
-	move := func(n int) func(*directory.Topology) {
-		return func(d *directory.Topology) {
+	move := func(n int) func(*topology.Topology) {
+		return func(d *topology.Topology) {
 			for i := range n {
 				d.Assignments[i].Primary, d.Assignments[i].MoveReason = 2, uint8(placement.Even)
 			}
@@ -171,17 +171,17 @@ func TestJournal(t *testing.T) {
 	j.Observe(at(1, move(0)), 0)
 	j.Observe(at(2, move(1)), 1000)
 	j.Observe(at(3, move(3)), 2000) // soon after: one event
-	j.Observe(at(4, func(d *directory.Topology) {
+	j.Observe(at(4, func(d *topology.Topology) {
 		move(3)(d)
-		d.Members[1].State = directory.Down
+		d.Members[1].State = topology.Down
 	}), 3000)
-	j.Observe(at(5, func(d *directory.Topology) {
-		d.Failovers = []directory.Failover{{From: 2, To: 1, At: 4000, UnresponsiveMillis: 2600, Shards: 3}}
+	j.Observe(at(5, func(d *topology.Topology) {
+		d.Failovers = []topology.Failover{{From: 2, To: 1, At: 4000, UnresponsiveMillis: 2600, Shards: 3}}
 		d.Members[1].Incarnation = 0
 		for i := range 3 {
 			d.Assignments[i].PromotedFrom, d.Assignments[i].Epoch = 7, 1
 		}
-		d.Members[1].State = directory.Down
+		d.Members[1].State = topology.Down
 	}), 4000)
 	var got []string
 	for _, e := range j.All() {
@@ -198,7 +198,7 @@ func TestMayStop(t *testing.T) {
 		"Any node may be stopped now.": func(*session.ClusterStatus) {},
 		"Stop no other node now.":      die,
 		"Stop no node now.":            func(st *session.ClusterStatus) { st.Nodes[2].InSync = nil },
-		"Do not switch off a.":         func(st *session.ClusterStatus) { st.Voters = []directory.MemberNumber{1} },
+		"Do not switch off a.":         func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1} },
 	} {
 		st := three(2)
 		change(st)
@@ -212,9 +212,9 @@ func TestMayStop(t *testing.T) {
 func TestVerdictNamesEverything(t *testing.T) {
 	st := three(2)
 	for i, name := range []string{"d", "e"} {
-		st.Nodes = append(st.Nodes, session.NodeStatus{Number: directory.MemberNumber(4 + i), Name: name, State: "down"})
+		st.Nodes = append(st.Nodes, session.NodeStatus{Number: topology.MemberNumber(4 + i), Name: name, State: "down"})
 	}
-	nodes := []figures.Node{{Number: 1}, {Number: 2}, {Number: 3}}
+	nodes := []stats.Node{{Number: 1}, {Number: 2}, {Number: 3}}
 	nodes[0].Vitals.DiskUsage, nodes[1].Vitals.DiskFull, nodes[2].Vitals.DiskUsage = 0.9, true, 0.95
 	var verdict string
 	for _, f := range Evaluate(&Cluster{Status: st, Nodes: nodes}) {

@@ -1,9 +1,9 @@
 package health
 
-import "github.com/troupedb/troupe/gateway/figures"
+import "github.com/troupedb/troupe/gateway/stats"
 
 // importOf returns the import under way, as the node that runs it tells, or else any other; nil: there is none.
-func importOf(c *Cluster) (known *figures.Import) {
+func importOf(c *Cluster) (known *stats.Import) {
 	for i := range c.Nodes {
 		if m := c.Nodes[i].Vitals.Import; m != nil && (known == nil || m.Local) {
 			known = m

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -33,21 +33,21 @@ const (
 // goroutine.
 type Journal struct {
 	mu       sync.Mutex
-	previous *directory.Topology
+	previous *topology.Topology
 	events   []Event // the latest last
 	added    []Event // of the Look under way
 }
 
 // way is the way that shards have taken between nodes.
 type shardMove struct {
-	from, to directory.MemberNumber
+	from, to topology.MemberNumber
 	reason   string
 	shards   int
 	shard    int // one of them
 }
 
 // Look returns what has happened since it was called before. now is in Unix milliseconds.
-func (j *Journal) Observe(d *directory.Topology, now int64) []Event {
+func (j *Journal) Observe(d *topology.Topology, now int64) []Event {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	before := j.previous
@@ -84,7 +84,7 @@ func (j *Journal) Observe(d *directory.Topology, now int64) []Event {
 }
 
 // change says what has happened to a member, "" if nothing has.
-func describeChange(before, now *directory.Member) string {
+func describeChange(before, now *topology.Member) string {
 	switch {
 	case before == nil:
 		return "joined"
@@ -92,20 +92,20 @@ func describeChange(before, now *directory.Member) string {
 		return "restarted"
 	case before.State == now.State:
 		return ""
-	case now.State == directory.Down:
+	case now.State == topology.Down:
 		return "stopped answering"
-	case now.State == directory.Leaving:
+	case now.State == topology.Leaving:
 		return "hands its shards over"
 	}
 	return "is back"
 }
 
 // restarted tells whether a member has another process. A takeover changes the incarnation of one that stays down.
-func restarted(before, now *directory.Member) bool {
-	return before.Incarnation != now.Incarnation && now.State != directory.Down
+func restarted(before, now *topology.Member) bool {
+	return before.Incarnation != now.Incarnation && now.State != topology.Down
 }
 
-func describeFailover(d, before *directory.Topology, t *directory.Failover) string {
+func describeFailover(d, before *topology.Topology, t *topology.Failover) string {
 	summary := fmt.Sprintf("%s took over %d shards of %s", nameIn(d, before, t.To), t.Shards, nameIn(d, before, t.From))
 	if t.UnresponsiveMillis > 0 {
 		summary += fmt.Sprintf(", which had been silent for %.1f s", float64(t.UnresponsiveMillis)/1000)
@@ -113,7 +113,7 @@ func describeFailover(d, before *directory.Topology, t *directory.Failover) stri
 	return summary
 }
 
-func nameIn(d, before *directory.Topology, n directory.MemberNumber) string {
+func nameIn(d, before *topology.Topology, n topology.MemberNumber) string {
 	if m := cmp.Or(d.Member(n), before.Member(n)); m != nil && m.Name != "" {
 		return m.Name
 	}
@@ -121,7 +121,7 @@ func nameIn(d, before *directory.Topology, n directory.MemberNumber) string {
 }
 
 // moves notes shards that have moved from one living node to another.
-func (j *Journal) recordMoves(before, d *directory.Topology, now int64) {
+func (j *Journal) recordMoves(before, d *topology.Topology, now int64) {
 	var moves []shardMove
 	for i := range min(len(d.Assignments), len(before.Assignments)) {
 		was, is := &before.Assignments[i], &d.Assignments[i]

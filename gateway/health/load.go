@@ -3,8 +3,8 @@ package health
 import (
 	"fmt"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 const (
@@ -16,20 +16,20 @@ const (
 )
 
 // Hot adds up what the nodes' clients ask for most.
-func HotKeys(nodes []figures.Node) []figures.HotKey {
-	var keys []figures.HotKey
+func HotKeys(nodes []stats.Node) []stats.HotKey {
+	var keys []stats.HotKey
 	busy := 0.0
 	for i := range nodes {
 		keys, busy = append(keys, nodes[i].HotKeys...), busy+nodes[i].Vitals.KeyTime
 	}
-	return figures.SumKeys(keys, busy)
+	return stats.SumKeys(keys, busy)
 }
 
 func checkHotKey(c *Cluster) *Finding {
 	hot, cpu := HotKeys(c.Nodes), 0.0 // a key's time includes the way to its node, so the busiest node must show it too
 	for i := range c.Nodes {
 		if last := c.Nodes[i].History.Last(); last != nil {
-			cpu = max(cpu, float64(last.Values[figures.CPU]))
+			cpu = max(cpu, float64(last.Values[stats.CPU]))
 		}
 	}
 	if len(hot) == 0 || hot[0].Fraction < hotKeyFraction || min(hot[0].Busy, hot[0].Fraction*cpu) < hotKeyMinCPU {
@@ -44,7 +44,7 @@ func checkHotKey(c *Cluster) *Finding {
 }
 
 func checkHotShard(c *Cluster) *Finding {
-	var busiest figures.Shard
+	var busiest stats.Shard
 	all := int64(0)
 	for i := range c.Nodes {
 		for _, s := range c.Nodes[i].Shards {
@@ -54,7 +54,7 @@ func checkHotShard(c *Cluster) *Finding {
 		}
 	}
 	mean := float64(all) / float64(max(len(c.Status.Shards), 1))
-	if busiest.Rate < directory.DefaultRebalanceOps || float64(busiest.Rate) <= hotShardFactor*mean || len(c.Nodes) < len(upDataNodes(c.Status)) || checkHotKey(c) != nil {
+	if busiest.Rate < topology.DefaultRebalanceOps || float64(busiest.Rate) <= hotShardFactor*mean || len(c.Nodes) < len(upDataNodes(c.Status)) || checkHotKey(c) != nil {
 		return nil
 	}
 	return warning("hot_shard", fmt.Sprintf("Shard %d runs %.1f times its share of the commands.", busiest.Shard, float64(busiest.Rate)/mean),

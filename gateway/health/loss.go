@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -30,9 +30,9 @@ func checkDataLoss(c *Cluster) *Finding {
 func DescribeLoss(loss session.LossStatus) string {
 	shards := Plural(strconv.Itoa(loss.Shards), "shard") + " of " + cmp.Or(loss.Node, "the cluster")
 	switch {
-	case loss.Kind == directory.LossStaleReplica.String():
+	case loss.Kind == topology.LossStaleReplica.String():
 		return shards + " failed over to a stale replica, so the writes since it left the in-sync set are lost"
-	case loss.Kind == directory.LossPowerFailure.String():
+	case loss.Kind == topology.LossPowerFailure.String():
 		return shards + " lost the writes that were not on disk yet when the power failed, if there were any"
 	case loss.Keys > 0:
 		return fmt.Sprintf("%s restarted empty, which lost about %s", shards, Plural(FormatCount(loss.Keys), "key"))

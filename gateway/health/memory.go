@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/data"
 )
 
 // memory warns about a node that is running out of memory, and says what will happen when it does.
 func checkMemory(p *nodeStats) *Finding {
 	m := &p.Vitals.Memory
-	used, limit, why := float64(p.last[figures.Memory]), float64(p.MemoryLimit), atMaxMemory(m.Policy)
+	used, limit, why := float64(p.last[stats.Memory]), float64(p.MemoryLimit), atMaxMemory(m.Policy)
 	// maxmemory only protects the node if it is reached before the limit that the operating system enforces.
 	switch physical := cmp.Or(m.Container, p.MachineMemory); {
 	case p.MemoryLimit == 0 || physical > 0 && p.MemoryLimit >= physical:
@@ -38,7 +38,7 @@ func atMaxMemory(policy string) string {
 	return "At maxmemory it refuses writes with an OOM error." + advice
 }
 
-func withoutMaxMemory(m *figures.MemoryVitals) string {
+func withoutMaxMemory(m *stats.MemoryVitals) string {
 	place, cause := "machine", "maxmemory is 0"
 	if m.Container > 0 {
 		place = "container"

@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // A warning about memory must say what will really happen to the node.
 func TestMemoryFindingsNameTheConsequence(t *testing.T) {
-	type vitals = figures.MemoryVitals
+	type vitals = stats.MemoryVitals
 	for _, tc := range []struct {
 		limit    int64
 		memory   vitals
@@ -25,10 +25,10 @@ func TestMemoryFindingsNameTheConsequence(t *testing.T) {
 		{0, vitals{FullestShard: 3, ShardUtilization: 0.75}, "Shard 3 on b is 75 % full", "at most 14 GiB"},
 		{0, vitals{FullestShard: 3, ShardUtilization: 1}, "Shard 3 on b is full", "refuses writes"},
 	} {
-		n := figures.Node{Number: 2, MemoryLimit: tc.limit, MachineMemory: 1000}
-		n.History = figures.Series{Step: 1, Samples: []figures.Sample{{Values: figures.Values{figures.Memory: 90}}}}
+		n := stats.Node{Number: 2, MemoryLimit: tc.limit, MachineMemory: 1000}
+		n.History = stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 90}}}}
 		n.Vitals.Memory, n.Vitals.Evicts = tc.memory, tc.memory.MaxMemory > 0 && tc.memory.Policy == "allkeys-lru"
-		f := Evaluate(&Cluster{Status: three(2), Nodes: []figures.Node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]
+		f := Evaluate(&Cluster{Status: three(2), Nodes: []stats.Node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]
 		if !strings.Contains(f.Summary, tc.say) || !strings.Contains(f.Detail, tc.why) {
 			t.Errorf("%+v: got %q %q, want %q and %q", tc.memory, f.Summary, f.Detail, tc.say, tc.why)
 		}

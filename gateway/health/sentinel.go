@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // Message is one that subscribers of a channel get.
@@ -12,11 +12,11 @@ type Message struct{ Channel, Text string }
 
 // Sentinel returns what Redis Sentinel would publish between two states of the catalog, in its words. Each node is a
 // master under its own name.
-func SentinelEvents(before, d *directory.Topology) (all []Message) {
+func SentinelEvents(before, d *topology.Topology) (all []Message) {
 	if before.Epoch == d.Epoch || before.ClusterID != d.ClusterID {
 		return nil
 	}
-	publish := func(m *directory.Member, channels ...string) {
+	publish := func(m *topology.Member, channels ...string) {
 		for _, c := range channels {
 			all = append(all, Message{c, fmt.Sprintf("master %s %s %d", m.Name, m.Host, m.ClientPort)})
 		}
@@ -27,7 +27,7 @@ func SentinelEvents(before, d *directory.Topology) (all []Message) {
 		if was == nil {
 			continue
 		}
-		if was.State != directory.Down && m.State == directory.Down {
+		if was.State != topology.Down && m.State == topology.Down {
 			publish(m, "+sdown", "+odown")
 		}
 		for _, t := range d.Failovers {
@@ -39,7 +39,7 @@ func SentinelEvents(before, d *directory.Topology) (all []Message) {
 		if restarted(was, m) {
 			publish(m, "+reboot")
 		}
-		if was.State == directory.Down && m.State != directory.Down {
+		if was.State == topology.Down && m.State != topology.Down {
 			publish(m, "-sdown", "-odown")
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 
@@ -23,16 +23,16 @@ const (
 
 // patient is one node that is judged.
 type nodeStats struct {
-	*figures.Node
+	*stats.Node
 	name string
-	last figures.Values // of its last second
+	last stats.Values // of its last second
 }
 
 // ofNodes makes a check that reports what look finds at any of the nodes.
 func perNode(check func(*nodeStats) *Finding) func(*Cluster) *Finding {
 	return func(c *Cluster) (found *Finding) {
 		for i := range c.Nodes {
-			p := nodeStats{Node: &c.Nodes[i], name: NameOf(c.Status, directory.MemberNumber(c.Nodes[i].Number))}
+			p := nodeStats{Node: &c.Nodes[i], name: NameOf(c.Status, topology.MemberNumber(c.Nodes[i].Number))}
 			if last := p.History.Last(); last != nil {
 				p.last = last.Values
 			}
@@ -63,7 +63,7 @@ func checkLatency(p *nodeStats) *Finding {
 }
 
 func checkClients(p *nodeStats) *Finding {
-	connected, limit := int64(p.last[figures.Clients]), int64(p.Vitals.MaxClients)
+	connected, limit := int64(p.last[stats.Clients]), int64(p.Vitals.MaxClients)
 	if limit == 0 || float64(connected) <= usageThreshold*float64(limit) {
 		return nil
 	}

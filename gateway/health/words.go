@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -42,7 +42,7 @@ func joinNames(nodes []*session.NodeStatus) string {
 
 func unresponsiveNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.State == directory.Down.String() || n.State == session.Unreachable {
+		if n := &st.Nodes[i]; n.State == topology.Down.String() || n.State == session.Unreachable {
 			nodes = append(nodes, n)
 		}
 	}
@@ -62,7 +62,7 @@ func dataNodeCount(st *session.ClusterStatus) (nodes int) {
 // up returns the nodes that keep keys and are up.
 func upDataNodes(st *session.ClusterStatus) (nodes []*session.NodeStatus) {
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.State == directory.Up.String() && !n.Witness {
+		if n := &st.Nodes[i]; n.State == topology.Up.String() && !n.Witness {
 			nodes = append(nodes, n)
 		}
 	}
@@ -116,7 +116,7 @@ func FormatSeconds(seconds int64) string {
 }
 
 // NameOf returns what people call the node with a number.
-func NameOf(st *session.ClusterStatus, number directory.MemberNumber) string {
+func NameOf(st *session.ClusterStatus, number topology.MemberNumber) string {
 	return DisplayName(cmp.Or(st.Node(number), &session.NodeStatus{Number: number}))
 }
 

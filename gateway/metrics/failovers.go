@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // failoverCounter counts failovers. The topology only lists the most recent ones, so the length of that list stops
@@ -12,12 +12,12 @@ import (
 type failoverCounter struct {
 	mu    sync.Mutex
 	epoch uint64 // of the topology that seen comes from
-	seen  []directory.Failover
+	seen  []topology.Failover
 	total int
 }
 
 // observe returns how many different failovers d and the topologies of all earlier calls have listed.
-func (c *failoverCounter) observe(d *directory.Topology) int {
+func (c *failoverCounter) observe(d *topology.Topology) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if d.Epoch < c.epoch {

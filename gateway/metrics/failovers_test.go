@@ -3,15 +3,15 @@ package metrics
 import (
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 func TestFailoversAreCountedBeyondTheRecentOnes(t *testing.T) {
 	var counter failoverCounter
-	var all []directory.Failover
+	var all []topology.Failover
 	for i := 1; i <= 20; i++ {
-		all = append(all, directory.Failover{Shards: i})
-		d := &directory.Topology{Epoch: uint64(i), Failovers: all[max(len(all)-8, 0):]}
+		all = append(all, topology.Failover{Shards: i})
+		d := &topology.Topology{Epoch: uint64(i), Failovers: all[max(len(all)-8, 0):]}
 		if first, again := counter.observe(d), counter.observe(d); first != i || again != i {
 			t.Fatalf("after %d failovers the counter is %d, and then %d", i, first, again)
 		}

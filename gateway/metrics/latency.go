@@ -2,8 +2,8 @@ package metrics
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/troupedb/troupe/gateway/figures"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // latencies are how long commands took: of all of them and of each, as histograms.
@@ -12,9 +12,9 @@ func (c *collector) collectLatencies(s sink) {
 	sum, buckets := 0.0, map[float64]uint64{}
 	for bucket, n := range c.srv.Metrics.LatencyCounts() {
 		count += n
-		sum += float64(n) * figures.BucketUpperBound(bucket).Seconds()
+		sum += float64(n) * stats.BucketUpperBound(bucket).Seconds()
 		if bucket%2 == 0 {
-			buckets[figures.BucketUpperBound(bucket).Seconds()] = count
+			buckets[stats.BucketUpperBound(bucket).Seconds()] = count
 		}
 	}
 	s.out <- prometheus.MustNewConstHistogram(

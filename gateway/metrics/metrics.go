@@ -10,8 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/conn"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/version"
@@ -55,7 +55,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 }
 
 func (c *collector) collect(s sink) {
-	began, info := time.Now(), conn.LocalInfo(c.srv)
+	began, info := time.Now(), commands.LocalInfo(c.srv)
 	for _, m := range redisMetrics {
 		if v, ok := parseNumber(info[m.field]); ok {
 			s.emit(m.kind, "redis_"+m.name, m.help, v)
@@ -96,7 +96,7 @@ func parseNumber(text string) (v float64, ok bool) {
 func (c *collector) collectDerived(s sink, info map[string]string) {
 	srv := c.srv
 	s.emit(gauge, "redis_start_time_seconds", "When the node started", float64(srv.Started.Unix()))
-	s.emit(gauge, "redis_memory_max_bytes", "Memory that the node may use: maxmemory, or that of its container, or of its machine", float64(conn.MemoryLimit(srv)))
+	s.emit(gauge, "redis_memory_max_bytes", "Memory that the node may use: maxmemory, or that of its container, or of its machine", float64(commands.MemoryLimit(srv)))
 	s.emit(gauge, "redis_total_system_memory_bytes", "Memory of the machine", numberOrZero(info["total_system_memory"]))
 	s.emit(gauge, "redis_config_maxclients", "How many clients there may be", numberOrZero(info["maxclients"]))
 	s.emit(gauge, "redis_config_maxmemory", "The setting maxmemory", numberOrZero(info["maxmemory"]))
@@ -150,14 +150,14 @@ func collectLabelled(s sink, name, value string) {
 // cluster tells of the whole, as far as the node knows without asking.
 func (c *collector) collectCluster(s sink) {
 	d := c.srv.Env.Topology.Load()
-	states, slots, down := map[directory.State]int{}, 0, 0
+	states, slots, down := map[topology.State]int{}, 0, 0
 	for i := range d.Members {
 		states[d.Members[i].State]++
 	}
 	for i := range d.Assignments {
-		_, n := directory.SlotRange(i, d.Shards())
+		_, n := topology.SlotRange(i, d.Shards())
 		slots += n
-		if m := d.Member(d.Assignments[i].Primary); m == nil || m.State == directory.Down {
+		if m := d.Member(d.Assignments[i].Primary); m == nil || m.State == topology.Down {
 			down += n
 		}
 	}
@@ -171,8 +171,8 @@ func (c *collector) collectCluster(s sink) {
 	s.emit(gauge, "redis_cluster_slots_pfail", "Always 0: the cluster does not guess", 0)
 	s.emit(gauge, "redis_cluster_slots_fail", "Slots whose node is down", float64(down))
 	s.emit(gauge, "redis_cluster_known_nodes", "Nodes", float64(max(len(d.Members), 1)))
-	s.emit(gauge, "redis_cluster_size", "Nodes that serve slots", float64(max(states[directory.Up], 1)))
-	for _, state := range []directory.State{directory.Up, directory.Leaving, directory.Down} {
+	s.emit(gauge, "redis_cluster_size", "Nodes that serve slots", float64(max(states[topology.Up], 1)))
+	for _, state := range []topology.State{topology.Up, topology.Leaving, topology.Down} {
 		s.emit(gauge, "troupe_nodes", "Nodes by what the catalog says of them", float64(states[state]), "state", state.String())
 	}
 	stalled := 0.0

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
 // recipientName names the process of a member in the authentication handshake.
-func recipientName(m *directory.Member) string { return fmt.Sprintf("%s/%d", m.ID, m.Incarnation) }
+func recipientName(m *topology.Member) string { return fmt.Sprintf("%s/%d", m.ID, m.Incarnation) }
 
 // isRecipient reports whether a peer has meant this process. A node that is not a member yet cannot tell, and says no.
 func (n *Network) isRecipient(name string) bool {
@@ -36,7 +36,7 @@ func (n *Network) Serve(l net.Listener) {
 	})
 	server := &auth.Server{Secret: n.Secret, Purpose: auth.Peer, IsRecipient: n.isRecipient}
 	n.wg.Go(func() {
-		var acceptErrors netloop.AcceptErrorLog
+		var acceptErrors eventloop.AcceptErrorLog
 		for seq := 0; n.ctx.Err() == nil; seq++ {
 			switch c, err := l.Accept(); {
 			case err == nil:
@@ -58,7 +58,7 @@ const acceptBackoff = 100 * time.Millisecond
 func (n *Network) accept(server *auth.Server, c net.Conn, seq int) {
 	remote, early := c.RemoteAddr().String(), !n.inCluster()
 	if n.ServerTLS != nil {
-		c = netloop.TLSServerConn(c, n.ServerTLS)
+		c = eventloop.TLSServerConn(c, n.ServerTLS)
 	}
 	err := server.Accept(n.ctx, c)
 	if err == nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
@@ -27,7 +27,7 @@ func TestForward(t *testing.T) {
 		n.on(func() {
 			for i := range count {
 				to := 1 + i%2 // nodes 2 and 3
-				if !n.loop.Forward(directory.MemberNumber(to+1), n.request(5, "INCR", key(to, 1)), n.conn, a, uint64(i)) {
+				if !n.loop.Forward(topology.MemberNumber(to+1), n.request(5, "INCR", key(to, 1)), n.conn, a, uint64(i)) {
 					t.Errorf("request %d was not sent", i)
 				}
 			}
@@ -98,7 +98,7 @@ func TestNothingOvertakesWhatWasRefused(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
 	// Shard 2 is this node's, but under an epoch that it does not know yet.
-	later := changed(d, func(d *directory.Topology) { d.Assignments[2].Epoch = 9 })
+	later := changed(d, func(d *topology.Topology) { d.Assignments[2].Epoch = 9 })
 	r := admitted(t, n, d, 2, 1)
 	counted := func(seq uint64) *wire.Request { return n.request(9, "RPUSH", key(2, 1), fmt.Sprint(seq)) }
 	r.command(1, 0, counted(0))
@@ -236,7 +236,7 @@ func (p *puppet) stream() *raw {
 }
 
 // withPuppet starts a node whose peer, number 2, is a puppet, to which it has a stream.
-func withPuppet(t testing.TB, o options) (*node, *puppet, *raw, *directory.Topology) {
+func withPuppet(t testing.TB, o options) (*node, *puppet, *raw, *topology.Topology) {
 	t.Helper()
 	n, p, d := start(t, o), newPuppet(t), plan(2)
 	d.Members[1].PeerPort = p.l.Addr().(*net.TCPAddr).Port
@@ -431,7 +431,7 @@ func TestLargeBothWays(t *testing.T) {
 				a := newAsking(t)
 				set := n.request(5, "SET", key(to-1, 1), strings.Repeat("x", 2<<20))
 				get := n.request(5, "GET", key(to-1, 1))
-				await(t, "the first value", func() bool { return n.do(directory.MemberNumber(to), "SET", key(to-1, 1), "x").content == "+OK" })
+				await(t, "the first value", func() bool { return n.do(topology.MemberNumber(to), "SET", key(to-1, 1), "x").content == "+OK" })
 				const count = 24
 				open, sent := 0, 0
 				for sent < count || open > 0 {
@@ -439,7 +439,7 @@ func TestLargeBothWays(t *testing.T) {
 					if sent%2 == 0 {
 						r = set
 					}
-					if sent < count && n.forward(directory.MemberNumber(to), a, uint64(sent), r) {
+					if sent < count && n.forward(topology.MemberNumber(to), a, uint64(sent), r) {
 						sent, open = sent+1, open+1
 						continue
 					}

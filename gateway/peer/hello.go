@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // protocol is the newest version of the streams that this node speaks, and leastProtocol
@@ -24,9 +24,9 @@ const handshakeTimeout = 2 * time.Second
 type hello struct {
 	clusterID   string
 	id          string
-	number      directory.MemberNumber
+	number      topology.MemberNumber
 	incarnation uint64
-	to          directory.MemberNumber
+	to          topology.MemberNumber
 	minVersion  uint64 // the oldest version of the streams that it speaks
 	// process is the incarnation of to that is meant: the next one knows nothing of what this
 	// one has promised, and must not be asked for it.
@@ -59,8 +59,8 @@ func parseHello(f *frame) (*hello, error) {
 	for i := range v {
 		v[i], b, ok = readUvarint(b, ok)
 	}
-	h.number, h.incarnation, h.to, h.minVersion, h.toIncarnation = directory.MemberNumber(v[0]), v[1], directory.MemberNumber(v[2]), v[3], v[4]
-	if !ok || v[0] > directory.MaxMembers || v[2] > directory.MaxMembers {
+	h.number, h.incarnation, h.to, h.minVersion, h.toIncarnation = topology.MemberNumber(v[0]), v[1], topology.MemberNumber(v[2]), v[3], v[4]
+	if !ok || v[0] > topology.MaxMembers || v[2] > topology.MaxMembers {
 		return nil, errFrame
 	}
 	if f.id < minProtocolVersion || h.minVersion > protocolVersion {

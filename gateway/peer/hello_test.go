@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 func TestHelloComesBack(t *testing.T) {
-	h := &hello{clusterID, "some node", 7, 1 << 60, directory.MaxMembers, minProtocolVersion, 1 << 61}
+	h := &hello{clusterID, "some node", 7, 1 << 60, topology.MaxMembers, minProtocolVersion, 1 << 61}
 	b := h.append(nil, kindHello)
 	f, n, err := parseFrame(b, maxHello)
 	if err != nil || n != len(b) {
@@ -29,7 +29,7 @@ func TestHelloComesBack(t *testing.T) {
 			t.Errorf("cut to %d bytes: %v", i, err)
 		}
 	}
-	h.number = directory.MaxMembers + 1
+	h.number = topology.MaxMembers + 1
 	f, _, _ = parseFrame(h.append(nil, kindHello), maxHello)
 	if _, err := parseHello(&f); !errors.Is(err, errFrame) {
 		t.Error("a number that none has: ", err)
@@ -92,7 +92,7 @@ func TestHelloNeedsTheSecret(t *testing.T) {
 func unaffected(t *testing.T, nodes []*node) {
 	t.Helper()
 	for i, n := range nodes {
-		to := directory.MemberNumber((i+1)%len(nodes) + 1)
+		to := topology.MemberNumber((i+1)%len(nodes) + 1)
 		if o := n.do(to, "SET", key(int(to)-1, 99), "x"); o.content != "+OK" {
 			t.Errorf("node %d to %d: %v", i+1, to, o)
 		}
@@ -119,7 +119,7 @@ func TestLaterVersionsAreWelcome(t *testing.T) {
 // A node that is in no cluster has no peers, whatever they say.
 func TestNobodyIsAdmittedByALoneNode(t *testing.T) {
 	n := start(t, options{})
-	for _, number := range []directory.MemberNumber{0, 1, 2} {
+	for _, number := range []topology.MemberNumber{0, 1, 2} {
 		h := &hello{"", "", number, 0, 1, minProtocolVersion, 0}
 		r := dial(t, n)
 		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "no cluster") {
@@ -241,7 +241,7 @@ func TestRefusalsAreLoggedSeldom(t *testing.T) {
 func TestFormerProcessIsNotObeyed(t *testing.T) {
 	n, _, _, d := withPuppet(t, options{})
 	r := admitted(t, n, d, 2, 1)
-	n.follow(changed(d, func(d *directory.Topology) { d.Members[1].Incarnation++ }), 1)
+	n.follow(changed(d, func(d *topology.Topology) { d.Members[1].Incarnation++ }), 1)
 	r.command(1, 0, n.request(5, "SET", key(0, 1), "old"))
 	r.closed()
 	if got := n.local(key(0, 1)); got != "$-1" {

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
 // hostile sends a stream's bytes to a node and waits until it has ended.
-func hostile(t *testing.T, n *node, d *directory.Topology, in []byte) {
+func hostile(t *testing.T, n *node, d *topology.Topology, in []byte) {
 	t.Helper()
 	r := admitted(t, n, d, 2, 1)
 	_, _ = r.Write(in) // the node may have had enough

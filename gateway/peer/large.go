@@ -3,18 +3,18 @@ package peer
 import (
 	"encoding/binary"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/data"
 )
 
 // largeFrame reads a large frame into an extent, so that shards can take over its large words.
 type largeFrame struct {
-	netloop.LargeRead
+	eventloop.LargeRead
 	extent *data.Extent // of the frame that is being handled
 }
 
 // lift starts to read a large frame, if rest, the unfinished frame that the input ends with, is one.
-func (l *largeFrame) start(c *netloop.Conn, rest []byte, limit int) (consumed int) {
+func (l *largeFrame) start(c *eventloop.Conn, rest []byte, limit int) (consumed int) {
 	if len(rest) < lengthBytes {
 		return 0
 	}
@@ -27,7 +27,7 @@ func (l *largeFrame) start(c *netloop.Conn, rest []byte, limit int) (consumed in
 }
 
 // take gives f the large frame, if it has arrived completely.
-func (l *largeFrame) deliver(c *netloop.Conn, f func(*frame) error) error {
+func (l *largeFrame) deliver(c *eventloop.Conn, f func(*frame) error) error {
 	if !l.Complete(c) {
 		return nil
 	}

@@ -3,7 +3,7 @@ package peer
 import (
 	"encoding/binary"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -26,7 +26,7 @@ func (r *keyRemoval) append(dst []byte) []byte {
 }
 
 // parseLeaving copies the key.
-func parseKeyRemoval(b []byte, slots *directory.Slots) (*keyRemoval, error) {
+func parseKeyRemoval(b []byte, slots *topology.Slots) (*keyRemoval, error) {
 	index, b, ok := readUvarint(b, true)
 	if !ok || index >= uint64(slots.Shards()) || len(b) == 0 || b[0] >= keyspace.Databases {
 		return nil, errFrame
@@ -55,12 +55,12 @@ func (r *keyRemoval) apply(k frameKind) shard.Func {
 }
 
 // Order implements coordinator.Peers.
-func (n *Network) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
+func (n *Network) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	return n.send(to, uint64(o.Saga)>>sagaNodeBits, kindSagaRequest, wire.AppendSagaRequest(nil, o))
 }
 
 // Answer implements coordinator.Peers.
-func (n *Network) SendResponse(to directory.MemberNumber, a *engine.SagaResponse) bool {
+func (n *Network) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
 	return n.send(to, uint64(a.Saga)>>sagaNodeBits, kindSagaResponse, wire.AppendSagaResponse(nil, a))
 }
 
@@ -68,18 +68,18 @@ func (n *Network) SendResponse(to directory.MemberNumber, a *engine.SagaResponse
 const sagaNodeBits = 10
 
 // RemoveWaiter implements coordinator.Peers.
-func (n *Network) RemoveWaiter(to directory.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
+func (n *Network) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
 	l := keyRemoval{shard, db, id, key}
 	return n.send(to, uint64(id)>>sagaNodeBits, kindRemoveWaiter, l.append(nil))
 }
 
 // Unwatch implements coordinator.Peers.
-func (n *Network) Unwatch(to directory.MemberNumber, shard, db int, key []byte) bool {
+func (n *Network) Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool {
 	l := keyRemoval{shard: shard, db: db, key: key}
 	return n.send(to, 0, kindUnwatch, l.append(nil))
 }
 
-func (n *Network) send(to directory.MemberNumber, spread uint64, k frameKind, content []byte) bool {
+func (n *Network) send(to topology.MemberNumber, spread uint64, k frameKind, content []byte) bool {
 	s := n.pickConn(to, spread)
 	return s != nil && s.post(k, 0, content)
 }

@@ -1,10 +1,10 @@
 package peer
 
-import "github.com/troupedb/troupe/actors/directory"
+import "github.com/troupedb/troupe/actors/topology"
 
 // Link is one stream, as CLUSTER LINKS shows it.
 type Link struct {
-	Peer    directory.MemberNumber
+	Peer    topology.MemberNumber
 	Inbound bool  // the peer has opened it
 	Up      bool  // false: it is being dialled
 	Since   int64 // Unix milliseconds
@@ -15,7 +15,7 @@ type Link struct {
 func (n *Network) Links() (links []Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for number := range directory.MemberNumber(directory.MaxMembers + 1) {
+	for number := range topology.MemberNumber(topology.MaxMembers + 1) {
 		list := n.conns[number].Load()
 		if d := n.dialers[number]; d != nil && (list == nil || len(*list) == 0) {
 			links = append(links, Link{Peer: number})

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // The links on which a node's log goes to those who keep copies of it begin as streams do. Then they belong to
@@ -15,7 +15,7 @@ import (
 var errNoReplication = errors.New("this node keeps no copies")
 
 // DialLog opens a link for this node's log to a member.
-func DialReplica(ctx context.Context, n *Network, m *directory.Member) (net.Conn, error) {
+func DialReplica(ctx context.Context, n *Network, m *topology.Member) (net.Conn, error) {
 	c, err := dialAndHandshake(ctx, n, m, kindReplicationHello)
 	if err != nil {
 		return nil, err

@@ -1,9 +1,9 @@
 package peer
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
 )
@@ -27,7 +27,7 @@ type ReplyHandler interface {
 // Loop is the streams of one event loop. It belongs to the loop's goroutine.
 type Loop struct {
 	net   *Network
-	conns map[directory.MemberNumber]*outboundConn
+	conns map[topology.MemberNumber]*outboundConn
 	dirty []*outboundConn // those with frames to be sent
 	// dirtyOld is dirty's memory of the last turn, for the next one.
 	dirtySpare []*outboundConn
@@ -35,7 +35,7 @@ type Loop struct {
 	pins       map[*outboundConn]*generationPin // of requests over streams of other loops
 
 	lane   uint64 // of its messages, 0: it has none of its own
-	routes map[directory.MemberNumber]*messageRoute
+	routes map[topology.MemberNumber]*messageRoute
 
 	response engine.SagaResponse // memory for the answers that arrive
 	runner   *saga.Runner        // runs calls of other nodes, nil: there was none yet
@@ -55,7 +55,7 @@ func (n *Network) NewLoop() *Loop {
 
 // stream returns the loop's stream to a peer, nil if there is none. Loops of single connections share all
 // streams.
-func (l *Loop) connTo(to directory.MemberNumber) *outboundConn {
+func (l *Loop) connTo(to topology.MemberNumber) *outboundConn {
 	if s := l.conns[to]; s != nil {
 		return s
 	}
@@ -67,17 +67,17 @@ func (l *Loop) connTo(to directory.MemberNumber) *outboundConn {
 
 // Forward sends a request to the node that has its shard. conn is the connection that waits for the reply.
 // It is false if nothing was sent, as there is no stream or the peer is too slow.
-func (l *Loop) Forward(to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, handler ReplyHandler, ticket uint64) bool {
+func (l *Loop) Forward(to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64) bool {
 	return l.sendRequest(kindRequest, to, r, conn, handler, ticket)
 }
 
 // Call is Forward for a command on several keys that are all on that node. The node also refuses it if it
 // cannot run it at once.
-func (l *Loop) Call(to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, handler ReplyHandler, ticket uint64) bool {
+func (l *Loop) Call(to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64) bool {
 	return l.sendRequest(kindCall, to, r, conn, handler, ticket)
 }
 
-func (l *Loop) sendRequest(k frameKind, to directory.MemberNumber, r *wire.Request, conn *netloop.Conn, handler ReplyHandler, ticket uint64) bool {
+func (l *Loop) sendRequest(k frameKind, to topology.MemberNumber, r *wire.Request, conn *eventloop.Conn, handler ReplyHandler, ticket uint64) bool {
 	s := l.connTo(to)
 	switch {
 	case s == nil:
@@ -128,7 +128,7 @@ type generationPin struct {
 
 // foreign is an asker on another loop than its stream's.
 type crossLoopHandler struct {
-	conn    *netloop.Conn
+	conn    *eventloop.Conn
 	handler ReplyHandler
 	pin     *generationPin // nil: none
 }
@@ -171,7 +171,7 @@ func (h crossLoopHandler) Unknown(ticket uint64, request []byte) {
 }
 
 func newLoop(n *Network) *Loop {
-	return &Loop{net: n, conns: map[directory.MemberNumber]*outboundConn{}, routes: map[directory.MemberNumber]*messageRoute{}, pins: map[*outboundConn]*generationPin{}}
+	return &Loop{net: n, conns: map[topology.MemberNumber]*outboundConn{}, routes: map[topology.MemberNumber]*messageRoute{}, pins: map[*outboundConn]*generationPin{}}
 }
 
 // EmitLater makes the loop call e at the end of this turn.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // messages keeps one-way messages in order. Each loop numbers its messages to a peer and sends them on one
@@ -16,16 +16,16 @@ type messageState struct {
 	fallback *Loop // sends for goroutines without a Loop, and for loops of single connections; guarded by mu
 
 	receivedMu sync.Mutex
-	received   map[directory.MemberNumber]*lanes
+	received   map[topology.MemberNumber]*lanes
 
-	onOpen func(to directory.MemberNumber)
+	onOpen func(to topology.MemberNumber)
 }
 
 // OnOpen calls f, on the stream's loop, whenever the first stream to a peer is up. It must be called before
 // streams are opened.
-func (n *Network) OnOpen(f func(to directory.MemberNumber)) {
+func (n *Network) OnOpen(f func(to topology.MemberNumber)) {
 	if prev := n.messages.onOpen; prev != nil {
-		n.messages.onOpen = func(to directory.MemberNumber) {
+		n.messages.onOpen = func(to topology.MemberNumber) {
 			prev(to)
 			f(to)
 		}
@@ -46,7 +46,7 @@ type messageRoute struct {
 
 // Tell sends a message, which may be lost. The messages of one loop arrive in order and, on the loop's own
 // stream, after the requests that it has forwarded before.
-func (l *Loop) Send(to directory.MemberNumber, t Topic, content []byte) bool {
+func (l *Loop) Send(to topology.MemberNumber, t Topic, content []byte) bool {
 	if l.net.shared || l.lane == 0 {
 		return l.net.Send(to, t, content)
 	}
@@ -54,18 +54,18 @@ func (l *Loop) Send(to directory.MemberNumber, t Topic, content []byte) bool {
 }
 
 // Tell is Loop.Tell for goroutines without a Loop. Their messages arrive in order.
-func (n *Network) Send(to directory.MemberNumber, t Topic, content []byte) bool {
+func (n *Network) Send(to topology.MemberNumber, t Topic, content []byte) bool {
 	return n.SendParts(to, t, content, nil)
 }
 
 // TellOf is Tell for a message in two parts.
-func (n *Network) SendParts(to directory.MemberNumber, t Topic, head, rest []byte) bool {
+func (n *Network) SendParts(to topology.MemberNumber, t Topic, head, rest []byte) bool {
 	n.messages.mu.Lock()
 	defer n.messages.mu.Unlock()
 	return n.messages.fallback.sendMessage(to, t, head, rest)
 }
 
-func (l *Loop) sendMessage(to directory.MemberNumber, t Topic, head, rest []byte) bool {
+func (l *Loop) sendMessage(to topology.MemberNumber, t Topic, head, rest []byte) bool {
 	w := l.routes[to]
 	if w == nil {
 		w = &messageRoute{}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // What a stream that has broken delivers late is dropped; each loop, and each process,
@@ -13,8 +13,8 @@ import (
 func TestMessagesThatComeTooLate(t *testing.T) {
 	const topic Topic = 'T'
 	var got []string
-	n := &Network{listeners: map[Topic]Listener{}, messages: messageState{received: map[directory.MemberNumber]*lanes{}}}
-	n.Listen(topic, func(_ directory.MemberNumber, content []byte, _ func([]byte)) error {
+	n := &Network{listeners: map[Topic]Listener{}, messages: messageState{received: map[topology.MemberNumber]*lanes{}}}
+	n.Listen(topic, func(_ topology.MemberNumber, content []byte, _ func([]byte)) error {
 		if got = append(got, string(content)); string(content) == "bad" {
 			return errFrame
 		}

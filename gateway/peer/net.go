@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
@@ -58,7 +58,7 @@ type Options struct {
 	ServerTLS *tls.Config
 	Logger    *slog.Logger
 	// Log gets a link that a peer has opened for its log, and owns it. It must not block. nil: there are none.
-	AcceptReplication func(from *directory.Member, c net.Conn)
+	AcceptReplication func(from *topology.Member, c net.Conn)
 }
 
 // Net is a node's streams to all its peers.
@@ -67,7 +67,7 @@ type Network struct {
 	env      *saga.Env
 	sagas    Sagas
 	steps    []bool // by command: it can be a step of an order
-	driver   netloop.Driver
+	driver   eventloop.Driver
 	shared   bool // loops of single connections share the streams of all
 	refusals refusalLog
 	served   atomic.Uint64
@@ -77,8 +77,8 @@ type Network struct {
 	wg     sync.WaitGroup
 
 	mu      sync.Mutex
-	dialers map[directory.MemberNumber]*peerDialer
-	conns   [directory.MaxMembers + 1]atomic.Pointer[[]*outboundConn]
+	dialers map[topology.MemberNumber]*peerDialer
+	conns   [topology.MaxMembers + 1]atomic.Pointer[[]*outboundConn]
 
 	reachability
 
@@ -92,16 +92,16 @@ func New(o Options) *Network {
 	n := &Network{
 		Options: o, env: o.Env, sagas: o.Sagas,
 		steps:   stepCommands(o.Env.Table),
-		dialers: map[directory.MemberNumber]*peerDialer{}, listeners: map[Topic]Listener{},
+		dialers: map[topology.MemberNumber]*peerDialer{}, listeners: map[Topic]Listener{},
 	}
 	n.refusals.logger = o.Logger
-	n.messages.received, n.messages.fallback = map[directory.MemberNumber]*lanes{}, newLoop(n)
+	n.messages.received, n.messages.fallback = map[topology.MemberNumber]*lanes{}, newLoop(n)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
 
 // Attach gives the net the driver whose loops its streams belong to, before Update.
-func (n *Network) Attach(d netloop.Driver) {
+func (n *Network) Attach(d eventloop.Driver) {
 	n.driver = d
 	n.shared = len(d.Workers()) == 0
 }
@@ -113,7 +113,7 @@ func (n *Network) Stop() { n.cancel() }
 func (n *Network) Wait() { n.wg.Wait() }
 
 // Reachable tells whether there is a stream to the node.
-func (n *Network) Reachable(to directory.MemberNumber) bool { return n.pickConn(to, 0) != nil }
+func (n *Network) Reachable(to topology.MemberNumber) bool { return n.pickConn(to, 0) != nil }
 
 // Refused returns how many connections and frames were refused.
 func (n *Network) Refused() uint64 { return n.refusals.count.Load() }
@@ -130,7 +130,7 @@ func (n *Network) refuse(remote string, reason error) {
 }
 
 // any returns one of the streams to a peer, nil if there is none.
-func (n *Network) pickConn(to directory.MemberNumber, spread uint64) *outboundConn {
+func (n *Network) pickConn(to topology.MemberNumber, spread uint64) *outboundConn {
 	list := n.conns[to].Load()
 	if list == nil || len(*list) == 0 {
 		return nil
@@ -178,7 +178,7 @@ func (n *Network) removeConn(s *outboundConn) {
 
 // Update dials peers that are new in the directory or have a new process, and drops those that have left or are
 // down. It must be called after each change of the directory.
-func (n *Network) Update(d *directory.Topology) {
+func (n *Network) Update(d *topology.Topology) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for number, prev := range n.dialers {
@@ -186,7 +186,7 @@ func (n *Network) Update(d *directory.Topology) {
 		case m == nil: // it has handed everything over, and answers what was asked before
 			prev.drain()
 			delete(n.dialers, number)
-		case m.State == directory.Down || m.Incarnation != prev.member.Incarnation:
+		case m.State == topology.Down || m.Incarnation != prev.member.Incarnation:
 			prev.stop()
 			delete(n.dialers, number)
 		}
@@ -196,7 +196,7 @@ func (n *Network) Update(d *directory.Topology) {
 	}
 	for i := range d.Members {
 		m := &d.Members[i]
-		if m.Number != d.Self && m.State != directory.Down && n.dialers[m.Number] == nil {
+		if m.Number != d.Self && m.State != topology.Down && n.dialers[m.Number] == nil {
 			n.unreachableSince[m.Number].Store(new(time.Now())) // the time for which it was down does not count
 			n.dialers[m.Number] = n.dial(*m)
 		}
@@ -205,7 +205,7 @@ func (n *Network) Update(d *directory.Topology) {
 
 // Suspect says whether a peer is suspected to be down. If so, its streams are closed, which ends all requests to it,
 // and dialled again.
-func (n *Network) Suspect(number directory.MemberNumber, suspected bool) {
+func (n *Network) Suspect(number topology.MemberNumber, suspected bool) {
 	n.suspected[number].Store(suspected)
 	if suspected {
 		n.abortConns(number)
@@ -213,17 +213,17 @@ func (n *Network) Suspect(number directory.MemberNumber, suspected bool) {
 }
 
 // sever ends the streams to a peer. What has not reached it must not do so later, when clients have written something newer.
-func (n *Network) abortConns(number directory.MemberNumber) {
+func (n *Network) abortConns(number topology.MemberNumber) {
 	if list := n.conns[number].Load(); list != nil {
 		for _, s := range *list {
-			s.conn.Post(func() { netloop.Abort(s.conn) })
+			s.conn.Post(func() { eventloop.Abort(s.conn) })
 		}
 	}
 }
 
 // dialled is a peer that this node keeps streams to.
 type peerDialer struct {
-	member directory.Member
+	member topology.Member
 	cancel context.CancelFunc
 	net    *Network
 }
@@ -250,7 +250,7 @@ const (
 	minStableLifetime = time.Second
 )
 
-func (n *Network) dial(m directory.Member) *peerDialer {
+func (n *Network) dial(m topology.Member) *peerDialer {
 	ctx, cancel := context.WithCancel(n.ctx)
 	d := &peerDialer{m, cancel, n}
 	workers := n.driver.Workers()
@@ -264,7 +264,7 @@ func (n *Network) dial(m directory.Member) *peerDialer {
 }
 
 // keep keeps one stream to a peer until ctx ends.
-func (n *Network) maintainConn(ctx context.Context, m *directory.Member, worker any) {
+func (n *Network) maintainConn(ctx context.Context, m *topology.Member, worker any) {
 	wait := minRedialDelay
 	for ctx.Err() == nil {
 		done, err := n.openConn(ctx, m, worker)
@@ -297,18 +297,18 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // open opens a stream and returns what is closed at its end.
-func (n *Network) openConn(ctx context.Context, m *directory.Member, worker any) (done chan struct{}, err error) {
+func (n *Network) openConn(ctx context.Context, m *topology.Member, worker any) (done chan struct{}, err error) {
 	c, err := dialAndHandshake(ctx, n, m, kindHello)
 	if err != nil {
 		return nil, err
 	}
 	done = make(chan struct{})
-	err = n.driver.Adopt(c, worker, func(c *netloop.Conn, worker any) netloop.Session {
+	err = n.driver.Adopt(c, worker, func(c *eventloop.Conn, worker any) eventloop.Session {
 		s := &outboundConn{net: n, loop: n.LoopOf(worker), to: m.Number, conn: c, since: time.Now().UnixMilli()}
 		if c.Framed = true; !n.addConn(ctx, s) {
 			return nil
 		}
-		netloop.EnableProbes(c)
+		eventloop.EnableProbes(c)
 		s.watchReachability()
 		return closeNotifier{s, done}
 	})
@@ -316,14 +316,14 @@ func (n *Network) openConn(ctx context.Context, m *directory.Member, worker any)
 }
 
 // greeted returns a connection to a member that has welcomed this node.
-func dialAndHandshake(ctx context.Context, n *Network, m *directory.Member, k frameKind) (net.Conn, error) {
+func dialAndHandshake(ctx context.Context, n *Network, m *topology.Member, k frameKind) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: handshakeTimeout}
 	c, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(m.Host, strconv.Itoa(m.PeerPort)))
 	if err != nil {
 		return nil, err
 	}
 	if n.ClientTLS != nil {
-		c = netloop.TLSClient(c, n.ClientTLS(m.Host))
+		c = eventloop.TLSClient(c, n.ClientTLS(m.Host))
 	}
 	handshake, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()

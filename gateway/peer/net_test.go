@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // replace starts another process of the member number in nodes.
-func replace(t *testing.T, nodes []*node, d *directory.Topology, number directory.MemberNumber, o options) *directory.Topology {
+func replace(t *testing.T, nodes []*node, d *topology.Topology, number topology.MemberNumber, o options) *topology.Topology {
 	t.Helper()
 	n := start(t, o)
-	next := changed(d, func(d *directory.Topology) {
+	next := changed(d, func(d *topology.Topology) {
 		m := d.Member(number)
 		m.Incarnation, m.PeerPort = m.Incarnation+1000, n.addr.Port
 		for i := range d.Assignments {
@@ -29,7 +29,7 @@ func replace(t *testing.T, nodes []*node, d *directory.Topology, number director
 	})
 	nodes[number-1] = n
 	for i, n := range nodes {
-		n.follow(next, directory.MemberNumber(i+1))
+		n.follow(next, topology.MemberNumber(i+1))
 	}
 	return next
 }
@@ -84,21 +84,21 @@ func TestUpdate(t *testing.T) {
 		nodes, d := cluster(t, 2, options{portable: portable})
 		n := nodes[0]
 		for range 20 {
-			d = changed(d, func(d *directory.Topology) { d.Members[1].State = directory.Down })
+			d = changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Down })
 			n.follow(d, 1)
-			up := changed(d, func(d *directory.Topology) { d.Members[1].State = directory.Up })
+			up := changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Up })
 			n.follow(up, 1) // perhaps before the old stream has ended
-			d = changed(up, func(d *directory.Topology) { d.Members[1].State = directory.Down })
+			d = changed(up, func(d *topology.Topology) { d.Members[1].State = topology.Down })
 			n.follow(d, 1)
 			await(t, "no stream", func() bool { return !n.net.Reachable(2) })
 		}
-		d = changed(d, func(d *directory.Topology) { d.Members[1].State = directory.Up })
+		d = changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Up })
 		n.follow(d, 1)
 		n.joined(d)
 		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
 			t.Error(o)
 		}
-		d = changed(d, func(d *directory.Topology) {
+		d = changed(d, func(d *topology.Topology) {
 			d.Members = d.Members[:1]
 			for i := range d.Assignments {
 				d.Assignments[i].Primary = 1
@@ -150,7 +150,7 @@ func TestMail(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		var mu sync.Mutex
 		var got []string
-		hear := func(from directory.MemberNumber, content []byte, response func([]byte)) error {
+		hear := func(from topology.MemberNumber, content []byte, response func([]byte)) error {
 			mu.Lock()
 			defer mu.Unlock()
 			got = append(got, fmt.Sprintf("%d %s", from, content))
@@ -195,7 +195,7 @@ func TestMail(t *testing.T) {
 func TestAsk(t *testing.T) {
 	const topic Topic = 'A'
 	eachDriver(t, func(t *testing.T, portable bool) {
-		response := func(_ directory.MemberNumber, content []byte, response func([]byte)) error {
+		response := func(_ topology.MemberNumber, content []byte, response func([]byte)) error {
 			own := append([]byte("you said "), content...)
 			if strings.HasPrefix(string(content), "slow") {
 				go func() { time.Sleep(time.Millisecond); response(own) }()
@@ -359,10 +359,10 @@ func TestStopLeavesNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer l.Close()
-				n.follow(changed(d, func(d *directory.Topology) {
+				n.follow(changed(d, func(d *topology.Topology) {
 					for i, port := range []int{l.Addr().(*net.TCPAddr).Port, 1} {
 						m := d.Members[1]
-						m.Number, m.ID, m.PeerPort = directory.MemberNumber(3+i), fmt.Sprint(i), port
+						m.Number, m.ID, m.PeerPort = topology.MemberNumber(3+i), fmt.Sprint(i), port
 						d.Members = append(d.Members, m)
 					}
 				}), 1)

@@ -1,14 +1,14 @@
 package peer
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
 )
 
 // Order sends an order to a saga's participant at another node on the loop's own stream, so that
 // it goes out with what else the turn has gathered; false if there is none.
-func (l *Loop) SendSagaRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
+func (l *Loop) SendSagaRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	s := l.connTo(to)
 	switch {
 	case s == nil:

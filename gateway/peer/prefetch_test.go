@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
 // TestPrefetchEndsWithItsTurn: requests that were parsed together, and could not run as their
@@ -13,8 +13,8 @@ import (
 func TestPrefetchEndsWithItsTurn(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 2, options{portable: portable})
-		n, to := nodes[0], directory.MemberNumber(2)
-		value := strings.Repeat("v", netloop.SoftOutputLimit/4)
+		n, to := nodes[0], topology.MemberNumber(2)
+		value := strings.Repeat("v", eventloop.SoftOutputLimit/4)
 		if o := n.do(to, "SET", key(1, 1), value); o.content != "+OK" {
 			t.Fatal(o)
 		}

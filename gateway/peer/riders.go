@@ -3,7 +3,7 @@ package peer
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // A rider is a message on a topic that travels right before a reply or an answer, on the same stream. So the node that has
@@ -13,13 +13,13 @@ import (
 type Piggybacker interface {
 	// Board tells that requests of a node are served now; false: nothing will ride. After true, Take returns the message
 	// that goes with a reply, nil if there is none, and Alight must follow.
-	Begin(to directory.MemberNumber) bool
-	Next(to directory.MemberNumber) (Topic, []byte)
-	End(to directory.MemberNumber)
+	Begin(to topology.MemberNumber) bool
+	Next(to topology.MemberNumber) (Topic, []byte)
+	End(to topology.MemberNumber)
 	// Dropped tells that a stream has ended on which riders went to a node, and Missed one on which they may have come
 	// from it. The last of them may be lost.
-	OutboundLost(to directory.MemberNumber)
-	InboundLost(from directory.MemberNumber)
+	OutboundLost(to topology.MemberNumber)
+	InboundLost(from topology.MemberNumber)
 }
 
 // rides is what a stream that is served knows of riders.
@@ -28,13 +28,13 @@ type piggybackState struct {
 	used   bool        // the stream has had one of Riders
 }
 
-func (p *piggybackState) begin(source Piggybacker, to directory.MemberNumber) {
+func (p *piggybackState) begin(source Piggybacker, to topology.MemberNumber) {
 	if source != nil && source.Begin(to) {
 		p.active = source
 	}
 }
 
-func (p *piggybackState) end(to directory.MemberNumber) {
+func (p *piggybackState) end(to topology.MemberNumber) {
 	if source := p.active; source != nil {
 		p.active = nil
 		source.End(to)

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -53,16 +53,16 @@ func await(t testing.TB, what string, ok func() bool) {
 }
 
 // plan returns a directory of n members that own the shards in turn.
-func plan(n int) *directory.Topology {
-	d := &directory.Topology{
-		Slots: slots, Epoch: 2, ClusterID: clusterID, ClusterName: "test", Assignments: make([]directory.Assignment, shards),
+func plan(n int) *topology.Topology {
+	d := &topology.Topology{
+		Slots: slots, Epoch: 2, ClusterID: clusterID, ClusterName: "test", Assignments: make([]topology.Assignment, shards),
 	}
 	for i := range d.Assignments {
-		d.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(i%n + 1), Epoch: 5}
+		d.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 5}
 	}
 	for i := range n {
-		d.Members = append(d.Members, directory.Member{
-			Number: directory.MemberNumber(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
+		d.Members = append(d.Members, topology.Member{
+			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1),
 			Host: "127.0.0.1", Incarnation: uint64(100 + i),
 		})
 	}
@@ -70,11 +70,11 @@ func plan(n int) *directory.Topology {
 }
 
 // changed returns a newer copy of d after change.
-func changed(d *directory.Topology, change func(d *directory.Topology)) *directory.Topology {
+func changed(d *topology.Topology, change func(d *topology.Topology)) *topology.Topology {
 	next := *d
 	next.Epoch++
-	next.Members = append([]directory.Member(nil), d.Members...)
-	next.Assignments = append([]directory.Assignment(nil), d.Assignments...)
+	next.Members = append([]topology.Member(nil), d.Members...)
+	next.Assignments = append([]topology.Assignment(nil), d.Assignments...)
 	change(&next)
 	return &next
 }
@@ -84,10 +84,10 @@ type node struct {
 	t        testing.TB
 	net      *Network
 	node     *coordinator.Node
-	driver   netloop.Driver
+	driver   eventloop.Driver
 	addr     *net.TCPAddr // of streams
 	log      *logged
-	conn     *netloop.Conn // on the loop that forwards
+	conn     *eventloop.Conn // on the loop that forwards
 	loop     *Loop
 	panics   atomic.Int64
 	fenced   atomic.Bool
@@ -126,7 +126,7 @@ func (n *node) NewWorker() any { return &nodeLoop{n.net.NewLoop()} }
 
 // Turn implements netloop.Handler.
 // Arrived implements netloop.Handler.
-func (n *node) Prefetch(any, []netloop.Input) {}
+func (n *node) Prefetch(any, []eventloop.Input) {}
 
 func (n *node) EndIteration(worker any) (mayYield bool) {
 	worker.(*nodeLoop).loop.EndIteration()
@@ -172,7 +172,7 @@ func start(t testing.TB, o options) *node {
 		n.net.Listen(topic, f)
 	}
 	sagas.SetPeers(n.net)
-	if n.driver, err = netloop.New(netloop.Options{Loops: max(o.loops, 1), Portable: o.portable}, n, func() int { return 0 }); err != nil {
+	if n.driver, err = eventloop.New(eventloop.Options{Loops: max(o.loops, 1), Portable: o.portable}, n, func() int { return 0 }); err != nil {
 		t.Fatal(err)
 	}
 	n.net.Attach(n.driver)
@@ -213,7 +213,7 @@ func (n *node) join() {
 		worker = w[0]
 	}
 	opened := make(chan struct{})
-	if err := n.driver.Adopt(near, worker, func(c *netloop.Conn, w any) netloop.Session {
+	if err := n.driver.Adopt(near, worker, func(c *eventloop.Conn, w any) eventloop.Session {
 		n.conn, n.loop = c, w.(*nodeLoop).loop
 		close(opened)
 		return silent{}
@@ -224,7 +224,7 @@ func (n *node) join() {
 }
 
 // follow makes the node follow d as the member self, and waits for its shards.
-func (n *node) follow(d *directory.Topology, self directory.MemberNumber) {
+func (n *node) follow(d *topology.Topology, self topology.MemberNumber) {
 	n.t.Helper()
 	mine := *d
 	mine.Self = self
@@ -255,7 +255,7 @@ func (n *node) on(f func()) {
 }
 
 // cluster starts nodes that know each other, and waits for their streams.
-func cluster(t testing.TB, count int, o options) ([]*node, *directory.Topology) {
+func cluster(t testing.TB, count int, o options) ([]*node, *topology.Topology) {
 	t.Helper()
 	d := plan(count)
 	var nodes []*node
@@ -265,7 +265,7 @@ func cluster(t testing.TB, count int, o options) ([]*node, *directory.Topology) 
 		d.Members[i].PeerPort = n.addr.Port
 	}
 	for i, n := range nodes {
-		n.follow(d, directory.MemberNumber(i+1))
+		n.follow(d, topology.MemberNumber(i+1))
 	}
 	for _, n := range nodes {
 		n.joined(d)
@@ -273,11 +273,11 @@ func cluster(t testing.TB, count int, o options) ([]*node, *directory.Topology) 
 	return nodes, d
 }
 
-func (n *node) joined(d *directory.Topology) {
+func (n *node) joined(d *topology.Topology) {
 	n.t.Helper()
 	self, loops := n.node.Env.Topology.Load().Self, max(len(n.driver.Workers()), 1)
 	for _, m := range d.Members {
-		if m.Number == self || m.State == directory.Down {
+		if m.Number == self || m.State == topology.Down {
 			continue
 		}
 		await(n.t, "streams to "+m.Name, func() bool {
@@ -287,7 +287,7 @@ func (n *node) joined(d *directory.Topology) {
 	}
 }
 
-var slots = directory.EvenSlots(shards)
+var slots = topology.EvenSlots(shards)
 
 // key returns a key of a shard, one of many.
 func key(index, which int) string {
@@ -353,13 +353,13 @@ func (a *asking) next() outcome {
 }
 
 // forward sends a request from the client's loop; false: it was not sent.
-func (n *node) forward(to directory.MemberNumber, a *asking, ticket uint64, r *wire.Request) (sent bool) {
+func (n *node) forward(to topology.MemberNumber, a *asking, ticket uint64, r *wire.Request) (sent bool) {
 	n.on(func() { sent = n.loop.Forward(to, r, n.conn, a, ticket) })
 	return sent
 }
 
 // do forwards one command and returns what comes of it.
-func (n *node) do(to directory.MemberNumber, args ...string) outcome {
+func (n *node) do(to topology.MemberNumber, args ...string) outcome {
 	n.t.Helper()
 	a := newAsking(n.t)
 	if !n.forward(to, a, 1, n.request(5, args...)) {
@@ -417,13 +417,13 @@ func dialUnauthenticated(t testing.TB, n *node) *raw {
 }
 
 // greeting is the hello of a member of d to another.
-func greeting(n *node, d *directory.Topology, from, to directory.MemberNumber) *hello {
+func greeting(n *node, d *topology.Topology, from, to topology.MemberNumber) *hello {
 	m := d.Member(from)
 	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, d.Member(to).Incarnation}
 }
 
 // admitted connects to a node as a member.
-func admitted(t testing.TB, n *node, d *directory.Topology, from, to directory.MemberNumber) *raw {
+func admitted(t testing.TB, n *node, d *topology.Topology, from, to topology.MemberNumber) *raw {
 	t.Helper()
 	r := dial(t, n)
 	if err := sendHello(r.Conn, kindHello, greeting(n, d, from, to)); err != nil {

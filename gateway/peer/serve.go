@@ -3,8 +3,8 @@ package peer
 import (
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
@@ -15,11 +15,11 @@ import (
 type inboundConn struct {
 	net  *Network
 	loop *Loop
-	conn *netloop.Conn
+	conn *eventloop.Conn
 
-	from        directory.MemberNumber // 0 before its hello
-	helloTimer  *time.Timer            // until then
-	incarnation uint64                 // its incarnation
+	from        topology.MemberNumber // 0 before its hello
+	helloTimer  *time.Timer           // until then
+	incarnation uint64                // its incarnation
 	lanes       *lanes
 	barrier     barrier
 	piggyback   piggybackState
@@ -48,7 +48,7 @@ func (c *inboundConn) peerRestarted() bool {
 }
 
 // openServing is the netloop.Opener for connections that have authenticated.
-func (n *Network) openInbound(c *netloop.Conn, worker any) netloop.Session {
+func (n *Network) openInbound(c *eventloop.Conn, worker any) eventloop.Session {
 	s := &inboundConn{net: n, conn: c, loop: n.LoopOf(worker)}
 	c.Framed = true
 	s.helloTimer = time.AfterFunc(handshakeTimeout, func() {
@@ -79,7 +79,7 @@ func (c *inboundConn) Data(in []byte) (consumed int) {
 	if c.large.Active() && !c.checkError(c.large.deliver(c.conn, c.handleFrame)) {
 		return 0
 	}
-	for !c.large.Active() && !c.conn.Closing() && !c.conn.Paused() && len(c.conn.W.Buf) < netloop.SoftOutputLimit {
+	for !c.large.Active() && !c.conn.Closing() && !c.conn.Paused() && len(c.conn.W.Buf) < eventloop.SoftOutputLimit {
 		limit := MaxFrame
 		if c.from == 0 {
 			limit = maxHello

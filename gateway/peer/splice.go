@@ -5,7 +5,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
 // plain returns a connection for c that a driver can read while others write to it (netloop.Wire). That is c itself or, if c is
@@ -15,7 +15,7 @@ func (n *Network) unwrapTLS(c net.Conn) (net.Conn, error) {
 	if !encrypted || n.shared {
 		return c, nil
 	}
-	near, far, err := netloop.SocketPair()
+	near, far, err := eventloop.SocketPair()
 	if err != nil {
 		c.Close()
 		return nil, err

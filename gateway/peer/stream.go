@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/wire"
@@ -26,8 +26,8 @@ const (
 type outboundConn struct {
 	net  *Network
 	loop *Loop
-	to   directory.MemberNumber
-	conn *netloop.Conn
+	to   topology.MemberNumber
+	conn *eventloop.Conn
 
 	out         []byte // frames that the connection has not been given, from sent on
 	sent        int
@@ -114,7 +114,7 @@ func (c *outboundConn) flush() (more bool) {
 		if c.conn.Unsent() > 0 {
 			return true
 		}
-		chunk := c.out[c.sent:min(len(c.out), c.sent+netloop.SoftOutputLimit-1)]
+		chunk := c.out[c.sent:min(len(c.out), c.sent+eventloop.SoftOutputLimit-1)]
 		c.sent += len(chunk)
 		c.conn.BorrowBuffer()
 		c.conn.W.Raw(chunk)

@@ -3,13 +3,13 @@ package peer
 import (
 	"encoding/binary"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // Tally asks another node for its tally. The asker gets the answer for ReadTally, which is never Refused. It is false if
 // nothing was sent, as the loop has no stream of its own.
-func (l *Loop) RequestKeyCounts(to directory.MemberNumber, handler ReplyHandler, ticket uint64) bool {
+func (l *Loop) RequestKeyCounts(to topology.MemberNumber, handler ReplyHandler, ticket uint64) bool {
 	s := l.conns[to]
 	if s == nil || s.loop != l || s.full() {
 		return false

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/actors/transport"
 )
 
@@ -61,7 +61,7 @@ func TestTLS(t *testing.T) {
 			nodes, d := cluster(t, 3, o)
 			large := strings.Repeat("x", 3<<20)
 			for i, n := range nodes {
-				to := directory.MemberNumber((i+1)%3 + 1)
+				to := topology.MemberNumber((i+1)%3 + 1)
 				k := key(int(to)-1, 1)
 				if o := n.do(to, "SET", k, large); o.content != "+OK" {
 					t.Fatal(o)

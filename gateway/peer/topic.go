@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // Topic is the subject of messages between nodes.
@@ -18,7 +18,7 @@ type Topic byte
 // Listener handles the messages and questions of a topic, on an event loop, without blocking. content is
 // valid during the call. answer is nil for a message; for a question it must be called once, from any
 // goroutine, at any time. An error tells that the content is malformed, and ends the stream.
-type Listener func(from directory.MemberNumber, content []byte, response func([]byte)) error
+type Listener func(from topology.MemberNumber, content []byte, response func([]byte)) error
 
 // Listen sets the listener of a topic. It must be called before streams are opened.
 func (n *Network) Listen(t Topic, f Listener) {
@@ -30,7 +30,7 @@ func (n *Network) Listen(t Topic, f Listener) {
 
 // Ask sends a question. then is called once, on any goroutine, with the answer, or with false if there is
 // none within askPatience.
-func (n *Network) Query(to directory.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool)) {
+func (n *Network) Query(to topology.MemberNumber, t Topic, content []byte, callback func(response []byte, ok bool)) {
 	s := n.pickConn(to, 0)
 	if s == nil {
 		callback(nil, false)
@@ -52,7 +52,7 @@ func (n *Network) Query(to directory.MemberNumber, t Topic, content []byte, call
 var errNoResponse = errors.New("its node does not answer")
 
 // Await is Ask for a goroutine that waits for the answer.
-func QueryAndWait(ctx context.Context, n *Network, to directory.MemberNumber, t Topic, query []byte) ([]byte, error) {
+func QueryAndWait(ctx context.Context, n *Network, to topology.MemberNumber, t Topic, query []byte) ([]byte, error) {
 	type result struct {
 		answer []byte
 		ok     bool
@@ -134,7 +134,7 @@ func (n *Network) handleQueryResponse(conn *outboundConn, id uint64, content []b
 }
 
 // hear gives a message or a question to its listener.
-func (n *Network) dispatch(from directory.MemberNumber, content []byte, respond func([]byte)) error {
+func (n *Network) dispatch(from topology.MemberNumber, content []byte, respond func([]byte)) error {
 	if len(content) == 0 {
 		return errFrame
 	}

@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/eventloop"
 )
 
 const (
@@ -17,17 +17,17 @@ const (
 
 // reach is what is known of the ways to peers, by their numbers.
 type reachability struct {
-	suspected        [directory.MaxMembers + 1]atomic.Bool
-	unreachableSince [directory.MaxMembers + 1]atomic.Pointer[time.Time] // since when there is no way; nil: there is one
+	suspected        [topology.MaxMembers + 1]atomic.Bool
+	unreachableSince [topology.MaxMembers + 1]atomic.Pointer[time.Time] // since when there is no way; nil: there is one
 }
 
 // Suspected tells whether a peer is suspected to be down.
-func (r *reachability) Suspected(number directory.MemberNumber) bool {
+func (r *reachability) Suspected(number topology.MemberNumber) bool {
 	return r.suspected[number].Load()
 }
 
 // Unreached returns for how many milliseconds there has been no way to a peer that is not down, 0 if there is one.
-func (r *reachability) UnreachableMillis(number directory.MemberNumber) int64 {
+func (r *reachability) UnreachableMillis(number topology.MemberNumber) int64 {
 	if since := r.unreachableSince[number].Load(); since != nil {
 		return time.Since(*since).Milliseconds()
 	}
@@ -35,7 +35,7 @@ func (r *reachability) UnreachableMillis(number directory.MemberNumber) int64 {
 }
 
 // lose notes that the way to a peer was lost so long ago, unless that is known. It holds until a stream is opened.
-func (r *reachability) markUnreachable(number directory.MemberNumber, ago time.Duration) {
+func (r *reachability) markUnreachable(number topology.MemberNumber, ago time.Duration) {
 	r.unreachableSince[number].CompareAndSwap(nil, new(time.Now().Add(-ago)))
 }
 
@@ -44,7 +44,7 @@ func (r *reachability) markUnreachable(number directory.MemberNumber, ago time.D
 func (c *outboundConn) watchReachability() {
 	time.AfterFunc(reachabilityInterval, func() {
 		c.conn.Post(func() {
-			if netloop.Unreachable(c.conn) {
+			if eventloop.Unreachable(c.conn) {
 				c.net.markUnreachable(c.to, detectionDelay)
 				c.net.abortConns(c.to)
 				return

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/glob"
 )
@@ -33,7 +33,7 @@ type topic struct {
 }
 
 // indexOf returns where the interest of a node is, -1: it has none.
-func (t *topic) indexOf(node directory.MemberNumber) int {
+func (t *topic) indexOf(node topology.MemberNumber) int {
 	return slices.IndexFunc(t.remote, func(i interest) bool { return i.node == node })
 }
 
@@ -58,17 +58,17 @@ type Hub struct {
 	localTopics     [numKinds]int // topics that somebody listens to here
 	version         uint64        // grows with each change of who listens here
 	incarnation     uint64        // of this node's process
-	peers           map[directory.MemberNumber]*peerNode
-	unfilteredPeers []directory.MemberNumber // peers that get everything; replaced, not changed
+	peers           map[topology.MemberNumber]*peerNode
+	unfilteredPeers []topology.MemberNumber // peers that get everything; replaced, not changed
 	confirmations   []*confirmation
 	// serials are the numbers of the last lists sent, by node. They grow even after this node has
 	// forgotten a peer: that may still remember this node.
-	serials [directory.MaxMembers + 1]uint64
+	serials [topology.MaxMembers + 1]uint64
 }
 
 // New returns a hub without listeners.
 func New() *Hub {
-	h := &Hub{sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{}, peers: map[directory.MemberNumber]*peerNode{}}
+	h := &Hub{sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{}, peers: map[topology.MemberNumber]*peerNode{}}
 	for k := range h.topics {
 		h.topics[k] = map[string]*topic{}
 	}

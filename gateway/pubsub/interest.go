@@ -4,14 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 var errMalformed = errors.New("malformed message of publish/subscribe")
 
 // interest is how many listen to a topic on another node.
 type interest struct {
-	node  directory.MemberNumber
+	node  topology.MemberNumber
 	count uint32
 	round uint64 // of the list that had it last, or that was last when it changed
 }

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // MONITOR is a subscription to the commands of clients: of all nodes or, at the port of a Redis Cluster, of this one. So
@@ -40,7 +40,7 @@ func monitor(s *session.Session, r *session.LocalCall) {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
 	case s.Monitors: // Redis does not answer a second time
-	case slices.ContainsFunc(s.Server.Peers(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, monitorSpec.Number) }):
+	case slices.ContainsFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, monitorSpec.Number) }):
 		r.Out.Error(saga.ErrUnsupported)
 	default:
 		h.subscribe(s, monitorKind, nil)
@@ -73,7 +73,7 @@ func appendMonitoredArgs(line []byte, args [][]byte) []byte {
 		if len(arg) > left {
 			arg = fmt.Appendf(arg[:left:left], "... (%d more bytes)", len(arg)-left)
 		}
-		line = words.AppendQuoted(append(line, ' '), arg)
+		line = argbuf.AppendQuoted(append(line, ' '), arg)
 		left -= len(arg) + len(` ""`)
 	}
 	return line

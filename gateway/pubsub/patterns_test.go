@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // psubscribe subscribes to n patterns, each made from the format and its number.
@@ -18,7 +18,7 @@ func (c *raw) psubscribe(format string, n int) {
 }
 
 func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		admin, victim, prefixes := dial(t, g), dial(t, g), dial(t, g)
 		admin.do("ACL SETUSER attacker on >pw +psubscribe allchannels", "+OK")
 		admin.do("CONFIG SET notify-keyspace-events KA", "+OK")
@@ -52,7 +52,7 @@ func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
 }
 
 func TestPipelineOfExpensiveMessagesKeepsItsOrder(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		p, publish := dial(t, g), "PUBLISH "+strings.Repeat("a", 1000)
 		dial(t, g).psubscribe("*b%d*", 50)
 		p.send(publish+" x", "PING", publish+"b7 x", "CLIENT REPLY SKIP", publish+" x", publish+"b17 x", "PING")

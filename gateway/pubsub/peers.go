@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
@@ -35,7 +35,7 @@ const (
 
 // peerNode is another node: what it was told of this node's listeners, and what it has told of its own.
 type peerNode struct {
-	number      directory.MemberNumber
+	number      topology.MemberNumber
 	incarnation uint64 // of its process: another one knows nothing, and is not known
 	outbound    outboundState
 	inbound     inboundState
@@ -67,19 +67,19 @@ func (d *inboundState) needsAllMessages() bool { return !d.complete || d.overflo
 
 // Follow makes the hub follow a newer directory, before the streams do. Calls must not
 // overlap.
-func (h *Hub) ApplyTopology(d *directory.Topology) {
+func (h *Hub) ApplyTopology(d *topology.Topology) {
 	h.mu.Lock()
 	if me := d.LocalMember(); me != nil {
 		h.incarnation = me.Incarnation
 	}
 	for number, p := range h.peers {
-		if m := d.Member(number); m == nil || number == d.Self || m.State == directory.Down || m.Incarnation != p.incarnation {
+		if m := d.Member(number); m == nil || number == d.Self || m.State == topology.Down || m.Incarnation != p.incarnation {
 			h.removePeer(p)
 		}
 	}
 	for i := range d.Members {
 		m := &d.Members[i]
-		if m.Number == d.Self || m.State == directory.Down || h.peers[m.Number] != nil {
+		if m.Number == d.Self || m.State == topology.Down || h.peers[m.Number] != nil {
 			continue
 		}
 		p := &peerNode{number: m.Number, incarnation: m.Incarnation}
@@ -125,7 +125,7 @@ func (h *Hub) refreshUnfilteredPeers() {
 }
 
 // opened is called when the first stream to a peer is up.
-func (h *Hub) onPeerConnected(to directory.MemberNumber) {
+func (h *Hub) onPeerConnected(to topology.MemberNumber) {
 	h.mu.Lock()
 	p := h.peers[to]
 	if p != nil {
@@ -262,7 +262,7 @@ func (h *Hub) onUpdateResponse(p *peerNode, through uint64, ok bool) {
 }
 
 // receiveInterest takes a list of a peer.
-func (h *Hub) receiveInterest(from directory.MemberNumber, content []byte, respond func([]byte)) error {
+func (h *Hub) receiveInterest(from topology.MemberNumber, content []byte, respond func([]byte)) error {
 	l, err := parseInterestUpdate(content)
 	if err != nil || respond == nil {
 		return errMalformed

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 var publishSpec = command.Spec{
@@ -101,7 +101,7 @@ const messageFraming = 64
 
 // tellReplicas sends a message to the Redis servers that follow the cluster, for their subscribers.
 func propagateDownstream(f *feed.Feed, r *session.LocalCall) {
-	db, name, args := *r.DB, strings.ToUpper(r.Cmd.Name), words.Clone(r.Args[1:])
+	db, name, args := *r.DB, strings.ToUpper(r.Cmd.Name), argbuf.Clone(r.Args[1:])
 	if r.Tx == nil {
 		f.AddKeyless(db, name, args...)
 	} else {

@@ -15,19 +15,19 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/cmd/server"
 )
 
 // patience is how long a test waits for what must happen at last.
 const patience = 20 * time.Second
 
 // node starts a node with two loops, or the portable driver.
-func node(t *testing.T, portable bool) *gateway.Gateway {
+func node(t *testing.T, portable bool) *server.Gateway {
 	t.Helper()
-	cfg := gateway.DefaultConfig()
+	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Loops, cfg.Portable, cfg.Shards = 0, true, 2, portable, 4
 	cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
-	g, err := gateway.Start(cfg)
+	g, err := server.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func node(t *testing.T, portable bool) *gateway.Gateway {
 }
 
 // each runs a test with both drivers.
-func each(t *testing.T, f func(t *testing.T, g *gateway.Gateway)) {
+func each(t *testing.T, f func(t *testing.T, g *server.Gateway)) {
 	for name, portable := range map[string]bool{"loops": false, "portable": true} {
 		t.Run(name, func(t *testing.T) {
 			g := node(t, portable)
@@ -52,7 +52,7 @@ type raw struct {
 	in *bufio.Reader
 }
 
-func dial(t *testing.T, g *gateway.Gateway) *raw {
+func dial(t *testing.T, g *server.Gateway) *raw {
 	t.Helper()
 	c, err := net.Dial("tcp", g.Addr().String())
 	if err != nil {
@@ -127,7 +127,7 @@ func (c *raw) do(command, want string) {
 }
 
 func TestOneReplyForEachName(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		c := dial(t, g)
 		c.send("SUBSCRIBE a b a", "PSUBSCRIBE a* b*", "SSUBSCRIBE s", "UNSUBSCRIBE b x", "UNSUBSCRIBE", "UNSUBSCRIBE",
 			"PUNSUBSCRIBE", "SUNSUBSCRIBE", "PING")
@@ -139,7 +139,7 @@ func TestOneReplyForEachName(t *testing.T) {
 }
 
 func TestMessages(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		two, three, p := dial(t, g), dial(t, g).resp3(), dial(t, g)
 		two.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 		three.do("SUBSCRIBE ch", ">3 subscribe ch :1")
@@ -162,7 +162,7 @@ func TestMessages(t *testing.T) {
 // A client gets its own message before the answer, and after those published
 // before it.
 func TestOwnMessageComesBeforeTheReply(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g).resp3(), dial(t, g)
 		c.do("SUBSCRIBE ch", ">3 subscribe ch :1")
 		for i := range 50 {
@@ -174,7 +174,7 @@ func TestOwnMessageComesBeforeTheReply(t *testing.T) {
 }
 
 func TestMessageComesBeforeTheEndOfItsSubscription(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g), dial(t, g)
 		for _, end := range []struct{ command, reply string }{
 			{"UNSUBSCRIBE ch", "*3 unsubscribe ch :0"}, {"UNSUBSCRIBE", "*3 unsubscribe ch :0"}, {"RESET", "+RESET"},
@@ -201,7 +201,7 @@ func TestMessagesComeWithoutReplies(t *testing.T) {
 }
 
 func TestPublishInTransactionsAndScripts(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g), dial(t, g)
 		c.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 		p.send("MULTI", "PUBLISH ch one", "SET k v", "PUBLISH ch two", "EXEC")
@@ -222,7 +222,7 @@ func TestPublishInTransactionsAndScripts(t *testing.T) {
 
 // Each listener gets all messages of each publisher, in their order.
 func TestOrderOfEachPublisher(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		const publishers, messages, listeners = 6, 400, 6
 		var all sync.WaitGroup
 		for i := range listeners {
@@ -265,7 +265,7 @@ func inOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
 }
 
 // publishAll publishes in bursts.
-func publishAll(t *testing.T, g *gateway.Gateway, p, messages int) {
+func publishAll(t *testing.T, g *server.Gateway, p, messages int) {
 	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: patience})
 	defer client.Close()
 	for n := 0; n < messages; {
@@ -288,7 +288,7 @@ func publishAll(t *testing.T, g *gateway.Gateway, p, messages int) {
 func TestSlowListenerIsCutOff(t *testing.T) {
 	for name, limit := range map[string]string{"hard": "2mb 0 0", "soft": "0 1mb 0"} {
 		t.Run(name, func(t *testing.T) {
-			each(t, func(t *testing.T, g *gateway.Gateway) {
+			each(t, func(t *testing.T, g *server.Gateway) {
 				slow, p := dial(t, g), dial(t, g)
 				p.send("*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$26\r\nclient-output-buffer-limit\r\n" +
 					fmt.Sprintf("$%d\r\npubsub %s", len("pubsub "+limit), limit))
@@ -325,7 +325,7 @@ func TestSlowListenerIsCutOff(t *testing.T) {
 }
 
 func TestKeyspaceEvents(t *testing.T) {
-	each(t, func(t *testing.T, g *gateway.Gateway) {
+	each(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g), dial(t, g)
 		p.do("SET k before", "+OK")
 		c.do("PSUBSCRIBE __key*", "*3 psubscribe __key* :1")

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
@@ -14,7 +14,7 @@ import (
 // sender sends messages to other nodes and keeps them in order: *peer.Loop for a session on its
 // loop, *peer.Net for all others together.
 type sender interface {
-	Send(to directory.MemberNumber, t peer.Topic, content []byte) bool
+	Send(to topology.MemberNumber, t peer.Topic, content []byte) bool
 }
 
 // senderOf returns a session's sender. It is called on the session's loop or, once the
@@ -28,7 +28,7 @@ func (h *Hub) senderOf(s *session.Session) sender {
 
 // target is another node that gets a message, and how many listeners it has.
 type target struct {
-	node  directory.MemberNumber
+	node  topology.MemberNumber
 	count int
 }
 
@@ -221,7 +221,7 @@ func (h *Hub) countReceivers(k kind, name []byte) (n int, mustSend bool) {
 
 // receive returns the function that takes other nodes' messages, or their keyspace events.
 func (h *Hub) peerListener(events bool) peer.Listener {
-	return func(_ directory.MemberNumber, content []byte, respond func([]byte)) error {
+	return func(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
 		k, name, message, err := parseMessage(content)
 		if err != nil || respond != nil {
 			return errMalformed

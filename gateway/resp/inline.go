@@ -1,6 +1,6 @@
 package resp
 
-import "github.com/troupedb/troupe/shard/words"
+import "github.com/troupedb/troupe/shard/argbuf"
 
 // inline reads one line as a command and returns its size in bytes, 0 when the line
 // has not ended. An empty line leaves no spans.
@@ -13,7 +13,7 @@ func (p *Parser) inline(b []byte, lim *Limits) (int, *ProtocolError) {
 	if newline > 0 && line[newline-1] == '\r' {
 		line = line[:newline-1]
 	}
-	if !words.SplitInPlace(line, func(from, to int) { p.spans = append(p.spans, span{from, to}) }) {
+	if !argbuf.SplitInPlace(line, func(from, to int) { p.spans = append(p.spans, span{from, to}) }) {
 		return 0, ErrUnbalanced
 	}
 	p.resetPos()

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/troupedb/troupe/shard/words"
+	"github.com/troupedb/troupe/shard/argbuf"
 )
 
 // keptArgs is how many arguments' storage (40 bytes each) a parser keeps while it waits
@@ -108,7 +108,7 @@ func (p *Parser) Detach(b []byte, lim *Limits) (prefix []byte, size int) {
 		args = append(args, b[w.start:w.end])
 	}
 	p.setArgs(args)
-	for _, w := range words.Clone(args) {
+	for _, w := range argbuf.Clone(args) {
 		p.attach(w)
 	}
 	prefix = b[p.pos:]

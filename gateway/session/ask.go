@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // Clients, scripts and counters are not in shards: each node has its own. A command that concerns those of
@@ -33,7 +33,7 @@ type PeerHandler func(srv *Server, args [][]byte, w *reply.Writer)
 
 // Told is a node's answer to a question.
 type PeerReply struct {
-	From  directory.MemberNumber
+	From  topology.MemberNumber
 	Reply []byte // nil: it has not answered, or has failed with an internal error
 }
 
@@ -41,7 +41,7 @@ type PeerReply struct {
 type PeerReplies []PeerReply
 
 // Each calls f with each answer.
-func (a PeerReplies) Each(f func(from directory.MemberNumber, v reply.Value)) {
+func (a PeerReplies) Each(f func(from topology.MemberNumber, v reply.Value)) {
 	for i := range a {
 		if a[i].Reply != nil {
 			v, _ := reply.Parse(a[i].Reply)
@@ -52,7 +52,7 @@ func (a PeerReplies) Each(f func(from directory.MemberNumber, v reply.Value)) {
 
 // Sum adds up answers that are integers.
 func (a PeerReplies) Sum() (sum int64) {
-	a.Each(func(_ directory.MemberNumber, v reply.Value) { sum += v.Int })
+	a.Each(func(_ topology.MemberNumber, v reply.Value) { sum += v.Int })
 	return sum
 }
 
@@ -82,18 +82,18 @@ func (srv *Server) newClientID() uint64 {
 const clientNodeBits = 10
 
 // NodeOfClient returns the number of the node that a client is connected to.
-func NodeOfClient(id int64) directory.MemberNumber {
-	return directory.MemberNumber(id & (1<<clientNodeBits - 1))
+func NodeOfClient(id int64) topology.MemberNumber {
+	return topology.MemberNumber(id & (1<<clientNodeBits - 1))
 }
 
 // Others returns the other nodes of the cluster, without those that are down.
-func (srv *Server) Peers() (peers []directory.MemberNumber) {
+func (srv *Server) Peers() (peers []topology.MemberNumber) {
 	d := srv.Env.Topology.Load()
 	if len(d.Members) < 2 || srv.PeerNet == nil {
 		return nil
 	}
 	for i := range d.Members {
-		if m := &d.Members[i]; m.Number != d.Self && m.State != directory.Down {
+		if m := &d.Members[i]; m.Number != d.Self && m.State != topology.Down {
 			peers = append(peers, m.Number)
 		}
 	}
@@ -104,14 +104,14 @@ func (srv *Server) Peers() (peers []directory.MemberNumber) {
 func (srv *Server) unknownElsewhere(cmd *command.Info) bool {
 	d := srv.Env.Topology.Load()
 	return d.MixedVersions && srv.commands[cmd.ID].ForPeer != nil &&
-		slices.ContainsFunc(srv.Peers(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
+		slices.ContainsFunc(srv.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
 }
 
 // AttachStreams sets the server's streams to other nodes, before they are opened.
 func (srv *Server) AttachPeerNet(n *peer.Network) {
 	srv.PeerNet = n
 	n.Listen(topicScriptCalls, srv.scriptCallsListener())
-	n.Listen(topicQuery, func(_ directory.MemberNumber, content []byte, respond func([]byte)) error {
+	n.Listen(topicQuery, func(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
 		out, err := srv.serveQuery(content)
 		if err == nil && respond != nil {
 			respond(out)
@@ -142,7 +142,7 @@ func (srv *Server) serveQuery(content []byte) (out []byte, err error) {
 
 // Ask asks nodes for their part of a command. then is called once, on any goroutine: when all have answered,
 // when enough is true for an answer, or after askPatience.
-func (srv *Server) Query(to []directory.MemberNumber, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(PeerReplies)) {
+func (srv *Server) Query(to []topology.MemberNumber, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(PeerReplies)) {
 	if len(to) == 0 {
 		then(nil)
 		return
@@ -166,7 +166,7 @@ type pendingQuery struct {
 	finished  bool
 }
 
-func newPendingQuery(to []directory.MemberNumber, enough func(reply.Value) bool, then func(PeerReplies)) *pendingQuery {
+func newPendingQuery(to []topology.MemberNumber, enough func(reply.Value) bool, then func(PeerReplies)) *pendingQuery {
 	g := &pendingQuery{replies: make(PeerReplies, len(to)), remaining: len(to), enough: enough, then: then}
 	for i, n := range to {
 		g.replies[i].From = n
@@ -239,7 +239,7 @@ func parseQuery(b []byte) (id uint64, args [][]byte, err error) {
 // AskOthers asks all other nodes for their part of the command, unless it concerns this node alone. The client
 // waits. When they have answered, then writes the reply.
 func (r *LocalCall) QueryPeers(s *Session, then func(r *LocalCall, a PeerReplies)) {
-	var peers []directory.MemberNumber
+	var peers []topology.MemberNumber
 	if !s.Port.NodeScoped(r.Cmd) {
 		peers = s.Server.Peers()
 	}
@@ -247,12 +247,12 @@ func (r *LocalCall) QueryPeers(s *Session, then func(r *LocalCall, a PeerReplies
 }
 
 // AskNodes is AskOthers for some nodes, with other words.
-func (r *LocalCall) QueryNodes(s *Session, to []directory.MemberNumber, args [][]byte, then func(r *LocalCall, a PeerReplies)) {
+func (r *LocalCall) QueryNodes(s *Session, to []topology.MemberNumber, args [][]byte, then func(r *LocalCall, a PeerReplies)) {
 	if len(to) == 0 || r.Tx != nil {
 		then(r, nil)
 		return
 	}
-	cmd, owned := r.Cmd, words.Clone(args)
+	cmd, owned := r.Cmd, argbuf.Clone(args)
 	r.Async(s, func(done func(any)) {
 		s.Server.Query(to, cmd, owned, nil, func(a PeerReplies) { done(a) })
 	}, func(r *LocalCall, v any) { then(r, v.(PeerReplies)) })
@@ -261,7 +261,7 @@ func (r *LocalCall) QueryNodes(s *Session, to []directory.MemberNumber, args [][
 // AskUntil repeats AskOthers until good is true for the answers, or askPatience is over.
 func (r *LocalCall) QueryUntil(s *Session, args [][]byte, satisfied func(a PeerReplies) bool, then func(r *LocalCall, a PeerReplies)) {
 	to := s.Server.Peers()
-	cmd, owned := r.Cmd, words.Clone(args)
+	cmd, owned := r.Cmd, argbuf.Clone(args)
 	deadline := time.Now().Add(queryTimeout)
 	r.Async(s, func(done func(any)) {
 		var query func(wait time.Duration)
@@ -282,7 +282,7 @@ func (r *LocalCall) QueryUntil(s *Session, args [][]byte, satisfied func(a PeerR
 // result, with a call that owns its memory, and writes the reply. It runs on the session's loop, even if the
 // connection has ended. Calls in transactions and scripts must not use Later, see splice.
 func (r *LocalCall) Async(s *Session, start func(done func(any)), then func(r *LocalCall, v any)) {
-	owned := &LocalCall{Cmd: r.Cmd, Args: words.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}, DB: r.DB, done: r.done}
+	owned := &LocalCall{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}, DB: r.DB, done: r.done}
 	if owned.done == nil {
 		owned.done = s.replyAndResume
 	}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -69,7 +69,7 @@ func TestGathering(t *testing.T) {
 	} {
 		called := 0
 		var got PeerReplies
-		g := newPendingQuery([]directory.MemberNumber{1, 2, 3}, c.enough, func(a PeerReplies) { called, got = called+1, a })
+		g := newPendingQuery([]topology.MemberNumber{1, 2, 3}, c.enough, func(a PeerReplies) { called, got = called+1, a })
 		for i, n := range c.answers {
 			if (called > 0) != (i >= c.after) {
 				t.Errorf("%s: called %d times after %d answers", c.name, called, i)

@@ -3,7 +3,7 @@ package session
 import (
 	"time"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/wire"
@@ -48,7 +48,7 @@ func (f *inflight) deferRequest(ticket uint64, request []byte, parse func([]byte
 // or are on their way, so that this request's reply will not have to wait for a deferred one.
 func (r *Replies) backlogged(inOrder bool) bool {
 	unsent := max(int(r.conn.Unsent()), len(r.conn.W.Buf)) + len(r.ready)
-	return unsent >= netloop.SoftOutputLimit || !inOrder && len(r.stash) >= maxEarlyBytes
+	return unsent >= eventloop.SoftOutputLimit || !inOrder && len(r.stash) >= maxEarlyBytes
 }
 
 // admitSagaReply reports whether the reply to a saga may be buffered, and closes the connection if not. Sagas cannot be
@@ -56,7 +56,7 @@ func (r *Replies) backlogged(inOrder bool) bool {
 // unless the client reads fast enough.
 func (f *inflight) admitSagaReply(size int) bool {
 	before := f.sagaBytes
-	if f.sagaBytes += size; before < netloop.SoftOutputLimit {
+	if f.sagaBytes += size; before < eventloop.SoftOutputLimit {
 		return true
 	}
 	s, r := f.s, &f.s.Replies

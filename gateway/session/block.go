@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -73,7 +73,7 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 
 // remote tells whether one of the keys is on another node. Then the shard that has an element first asks
 // this node, which runs the call again as the waiter's saga.
-func (b *blockedCommand) hasRemoteKey(d *directory.Topology) bool {
+func (b *blockedCommand) hasRemoteKey(d *topology.Topology) bool {
 	return slices.ContainsFunc(b.queues, func(at waitQueue) bool { return !d.IsLocal(at.shard) })
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -24,15 +24,15 @@ var busySpec = command.Spec{
 
 func (srv *Server) broadcastBusy(busy saga.ScriptKind) {
 	cmd, d, arg := srv.Env.Find(busyName), srv.Env.Topology.Load(), strconv.Itoa(int(busy))
-	others := slices.DeleteFunc(srv.Peers(), func(n directory.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
+	others := slices.DeleteFunc(srv.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
 	srv.Query(others, cmd, [][]byte{nil, strconv.AppendInt(nil, int64(d.Self), 10), []byte(arg)}, nil, func(PeerReplies) {})
 }
 
 func busyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 3 {
-		if node, ok := num.ParseInt(args[1]); ok && node > 0 && node <= directory.MaxMembers {
+		if node, ok := num.ParseInt(args[1]); ok && node > 0 && node <= topology.MaxMembers {
 			kind, _ := num.ParseInt(args[2])
-			srv.Env.ScriptTracker.SetPeerBusy(directory.MemberNumber(node), saga.ScriptKind(kind))
+			srv.Env.ScriptTracker.SetPeerBusy(topology.MemberNumber(node), saga.ScriptKind(kind))
 		}
 	}
 	w.OK()

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
@@ -87,7 +87,7 @@ func (srv *Server) EncodeScriptCalls(dst []byte, calls []saga.ScriptCall) (peer.
 
 // hearCalled returns the listener of topicCalled.
 func (srv *Server) scriptCallsListener() peer.Listener {
-	return func(_ directory.MemberNumber, content []byte, _ func([]byte)) error {
+	return func(_ topology.MemberNumber, content []byte, _ func([]byte)) error {
 		calls := make([]saga.ScriptCall, 0, 8)
 		for len(content) > 0 {
 			number, n := binary.Uvarint(content)

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // Statistics by command. A loop counts in plain numbers and adds them to the node's totals once a
@@ -163,7 +163,7 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		s.w.count(info)
 		return
 	}
-	var loggedArgs words.Packed // a shard may take over large words, so that they are gone when the command has ended
+	var loggedArgs argbuf.Packed // a shard may take over large words, so that they are gone when the command has ended
 	if timeEach && len(s.input.extents) > 0 {
 		loggedArgs = appendLoggedArgs(nil, info, args)
 	}
@@ -177,7 +177,7 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		s.w.hot.sampleTimed(info, args, took)
 	}
 	if timeEach && info.Flags&command.SkipSlowlog == 0 {
-		s.router.submitSlowlog(ticket, start, took, func(to words.Packed) words.Packed {
+		s.router.submitSlowlog(ticket, start, took, func(to argbuf.Packed) argbuf.Packed {
 			if loggedArgs != nil {
 				return append(to, loggedArgs...)
 			}
@@ -270,11 +270,11 @@ func (s *CommandMetrics) List(table *command.Table) (list []CommandStats) {
 }
 
 // Took returns how many commands there were in each class of figures.Took.
-func (s *CommandMetrics) LatencyCounts() (n [figures.NumBuckets]uint64) {
+func (s *CommandMetrics) LatencyCounts() (n [stats.NumBuckets]uint64) {
 	for id := range s.byID {
 		if h := s.byID[id].histogram.Load(); h != nil {
 			for bucket := range h {
-				n[figures.BucketOf(bucketEstimate(bucket))] += h[bucket].Load()
+				n[stats.BucketOf(bucketEstimate(bucket))] += h[bucket].Load()
 			}
 		}
 	}

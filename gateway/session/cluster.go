@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/cluster"
-	"github.com/troupedb/troupe/coordinator/marks"
 	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard/keyspace"
 )
@@ -22,11 +22,11 @@ type Cluster interface {
 	Rebalance(ctx context.Context) (moves int, err error)
 	// Drain tells a member to hand its shards over. It returns once the catalog
 	// has it; Status shows how far that has come.
-	Drain(ctx context.Context, node directory.MemberNumber) error
+	Drain(ctx context.Context, node topology.MemberNumber) error
 	// Forget removes a member that is down. What it had in memory is given up.
-	Remove(ctx context.Context, node directory.MemberNumber) error
+	Remove(ctx context.Context, node topology.MemberNumber) error
 	// Move begins to move a shard.
-	Move(ctx context.Context, shard int, to directory.MemberNumber) error
+	Move(ctx context.Context, shard int, to topology.MemberNumber) error
 	// Links returns the streams between this node and its peers. It does not wait.
 	Links() []PeerLink
 }
@@ -40,7 +40,7 @@ type ReplicaSource interface {
 }
 
 // Flushing is what a Cluster implements that can tell when changes are on disks.
-type FlusherSource interface{ Flusher() *marks.Flusher }
+type FlusherSource interface{ Flusher() *recovery.Flusher }
 
 // CopyStats counts how copies came to what they have.
 type ReplicationStats struct {
@@ -113,12 +113,12 @@ const Unknown = -1
 // ClusterStatus is what `troupe cluster status` shows. Its JSON is for programs,
 // so names stay. Times are Unix milliseconds, 0: never.
 type ClusterStatus struct {
-	ID     string                   `json:"id"`
-	Name   string                   `json:"name"`
-	Epoch  uint64                   `json:"epoch"`
-	Self   directory.MemberNumber   `json:"self"`   // who answers
-	Leader directory.MemberNumber   `json:"leader"` // of the catalog, 0: not known
-	Voters []directory.MemberNumber `json:"voters"`
+	ID     string                  `json:"id"`
+	Name   string                  `json:"name"`
+	Epoch  uint64                  `json:"epoch"`
+	Self   topology.MemberNumber   `json:"self"`   // who answers
+	Leader topology.MemberNumber   `json:"leader"` // of the catalog, 0: not known
+	Voters []topology.MemberNumber `json:"voters"`
 	// Quorum: who answers is in touch with most voters. Without, it serves no keys, and
 	// does not know how the others are.
 	Quorum bool `json:"quorum"`
@@ -147,7 +147,7 @@ type LossStatus struct {
 }
 
 // LossStatusOf converts a loss.
-func LossStatusOf(l directory.Loss) LossStatus {
+func LossStatusOf(l topology.Loss) LossStatus {
 	return LossStatus{ID: l.ID, Kind: l.Kind.String(), At: l.At, Node: l.Node, Shards: l.Shards, Keys: l.Keys}
 }
 
@@ -168,11 +168,11 @@ type ReplicationStatus struct {
 
 // TakeoverStatus tells that a node has taken over what another one had.
 type FailoverStatus struct {
-	From               directory.MemberNumber `json:"from"`
-	To                 directory.MemberNumber `json:"to"`
-	At                 int64                  `json:"at"`
-	UnresponsiveMillis int64                  `json:"silent"` // for how many milliseconds From had not been heard; 0: not known
-	Shards             int                    `json:"shards"`
+	From               topology.MemberNumber `json:"from"`
+	To                 topology.MemberNumber `json:"to"`
+	At                 int64                 `json:"at"`
+	UnresponsiveMillis int64                 `json:"silent"` // for how many milliseconds From had not been heard; 0: not known
+	Shards             int                   `json:"shards"`
 }
 
 // MissingStatus is what nodes had that are not there.
@@ -184,21 +184,21 @@ type MissingStatus struct {
 
 // NodeStatus is one member.
 type NodeStatus struct {
-	Number          directory.MemberNumber `json:"number"`
-	ID              string                 `json:"id"`
-	Name            string                 `json:"name"`
-	Zone            string                 `json:"zone"`
-	State           string                 `json:"state"` // up, leaving, down; unreachable: it does not answer, which the catalog has not judged
-	Since           int64                  `json:"since"`
-	Host            string                 `json:"host"`
-	ClientPort      int                    `json:"client_port"`
-	ClusterModePort int                    `json:"slots_port"`   // of the Redis Cluster; 0: it has none
-	ConsolePort     int                    `json:"console_port"` // 0 if it has no console.
-	GossipPort      int                    `json:"gossip_port"`
-	ActorPort       int                    `json:"actor_port"`
-	PeerPort        int                    `json:"stream_port"`
-	Incarnation     uint64                 `json:"incarnation"`
-	LastHeartbeat   int64                  `json:"heard"` // when its last heartbeat was
+	Number          topology.MemberNumber `json:"number"`
+	ID              string                `json:"id"`
+	Name            string                `json:"name"`
+	Zone            string                `json:"zone"`
+	State           string                `json:"state"` // up, leaving, down; unreachable: it does not answer, which the catalog has not judged
+	Since           int64                 `json:"since"`
+	Host            string                `json:"host"`
+	ClientPort      int                   `json:"client_port"`
+	ClusterModePort int                   `json:"slots_port"`   // of the Redis Cluster; 0: it has none
+	ConsolePort     int                   `json:"console_port"` // 0 if it has no console.
+	GossipPort      int                   `json:"gossip_port"`
+	ActorPort       int                   `json:"actor_port"`
+	PeerPort        int                   `json:"stream_port"`
+	Incarnation     uint64                `json:"incarnation"`
+	LastHeartbeat   int64                 `json:"heard"` // when its last heartbeat was
 	// Stall says which of its event loops or shards is blocked. It is empty while the node makes progress.
 	Stall string `json:"stall,omitempty"`
 	NodeData
@@ -214,56 +214,56 @@ type NodeData struct {
 	// Rests: it was told to end and is to come back, so nobody gets copies in its place.
 	Restarting bool `json:"rests"`
 	// CopiedBy are the nodes that have a copy of all of it, and FilledAt those that are being given one.
-	InSync  []directory.MemberNumber `json:"copied_by"`
-	Syncing []directory.MemberNumber `json:"filled_at"`
+	InSync  []topology.MemberNumber `json:"copied_by"`
+	Syncing []topology.MemberNumber `json:"filled_at"`
 	// FilledUntil is about when those will have all, 0: that is not known.
 	SyncETA int64 `json:"filled_until"`
 	// StoredAt is the node whose disk has a copy of all of it, which takes over if this one is forgotten; 0: none.
-	StoredAt directory.MemberNumber `json:"stored_at"`
+	StoredAt topology.MemberNumber `json:"stored_at"`
 	// StaleAt is the node whose stale replica is promoted if this node's data is given up, or 0 if there is none.
-	StaleAt directory.MemberNumber `json:"stale_at"`
+	StaleAt topology.MemberNumber `json:"stale_at"`
 }
 
 // ShardStatus is one shard.
 type ShardStatus struct {
-	Shard           int                    `json:"shard"`
-	FirstSlot       int                    `json:"first_slot"`
-	LastSlot        int                    `json:"last_slot"`
-	Primary         directory.MemberNumber `json:"owner"` // 0: nobody
-	Epoch           uint64                 `json:"epoch"`
-	Up              bool                   `json:"up"`        // it is served
-	Keys            int64                  `json:"keys"`      // of all databases; Unknown: nobody told
-	LostAt          int64                  `json:"lost_at"`   // when it lost its data last
-	LostKeys        int64                  `json:"lost_keys"` // about how many keys that were
-	To              directory.MemberNumber `json:"to"`        // where it is moving, 0: nowhere
-	UnderReplicated bool                   `json:"bare"`      // copies of its owner's data lack it still
+	Shard           int                   `json:"shard"`
+	FirstSlot       int                   `json:"first_slot"`
+	LastSlot        int                   `json:"last_slot"`
+	Primary         topology.MemberNumber `json:"owner"` // 0: nobody
+	Epoch           uint64                `json:"epoch"`
+	Up              bool                  `json:"up"`        // it is served
+	Keys            int64                 `json:"keys"`      // of all databases; Unknown: nobody told
+	LostAt          int64                 `json:"lost_at"`   // when it lost its data last
+	LostKeys        int64                 `json:"lost_keys"` // about how many keys that were
+	To              topology.MemberNumber `json:"to"`        // where it is moving, 0: nowhere
+	UnderReplicated bool                  `json:"bare"`      // copies of its owner's data lack it still
 }
 
 // MoveStatus is the progress of a move. Its totals grow while clients write.
 type MoveStatus struct {
-	ID        uint64                 `json:"id"`
-	Shard     int                    `json:"shard"`
-	From      directory.MemberNumber `json:"from"`
-	To        directory.MemberNumber `json:"to"`
-	Reason    string                 `json:"why"` // evacuate, even, load (data) or busy (commands); "": somebody has asked for it
-	Phase     string                 `json:"phase"`
-	Started   int64                  `json:"started"`
-	Bytes     int64                  `json:"bytes"`      // sent
-	KeysSent  int64                  `json:"keys_sent"`  // sent
-	KeysLeft  int64                  `json:"keys_left"`  // to send; Unknown: nobody told
-	BytesLeft int64                  `json:"bytes_left"` // to send; Unknown: nobody told
+	ID        uint64                `json:"id"`
+	Shard     int                   `json:"shard"`
+	From      topology.MemberNumber `json:"from"`
+	To        topology.MemberNumber `json:"to"`
+	Reason    string                `json:"why"` // evacuate, even, load (data) or busy (commands); "": somebody has asked for it
+	Phase     string                `json:"phase"`
+	Started   int64                 `json:"started"`
+	Bytes     int64                 `json:"bytes"`      // sent
+	KeysSent  int64                 `json:"keys_sent"`  // sent
+	KeysLeft  int64                 `json:"keys_left"`  // to send; Unknown: nobody told
+	BytesLeft int64                 `json:"bytes_left"` // to send; Unknown: nobody told
 }
 
 // PlannedMove is a move that has not begun.
 type PlannedMove struct {
-	Shard  int                    `json:"shard"`
-	From   directory.MemberNumber `json:"from"`
-	To     directory.MemberNumber `json:"to"`
-	Reason string                 `json:"why"` // as in MoveStatus
+	Shard  int                   `json:"shard"`
+	From   topology.MemberNumber `json:"from"`
+	To     topology.MemberNumber `json:"to"`
+	Reason string                `json:"why"` // as in MoveStatus
 }
 
 // WhyMoved returns the reason of a shard's last move, as MoveStatus has it.
-func MoveReason(a *directory.Assignment) string {
+func MoveReason(a *topology.Assignment) string {
 	if a.MoveReason == 0 {
 		return ""
 	}
@@ -272,21 +272,21 @@ func MoveReason(a *directory.Assignment) string {
 
 // Link is one stream between this node and a peer.
 type PeerLink struct {
-	Peer         directory.MemberNumber `json:"peer"`
-	Inbound      bool                   `json:"inbound"` // the peer has opened it
-	Up           bool                   `json:"up"`
-	Since        int64                  `json:"since"`
-	LastReceived int64                  `json:"heard"` // when something came last
+	Peer         topology.MemberNumber `json:"peer"`
+	Inbound      bool                  `json:"inbound"` // the peer has opened it
+	Up           bool                  `json:"up"`
+	Since        int64                 `json:"since"`
+	LastReceived int64                 `json:"heard"` // when something came last
 	// Bytes that wait to be sent, and what is allocated for them.
 	Unsent    int `json:"unsent"`
 	Allocated int `json:"allocated"`
 }
 
 // StatusOf returns as much of a status as the directory tells.
-func StatusOf(d *directory.Topology) *ClusterStatus {
+func StatusOf(d *topology.Topology) *ClusterStatus {
 	st := &ClusterStatus{
 		ID: d.ClusterID, Name: d.ClusterName, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
-		Voters: append([]directory.MemberNumber{}, d.Voters...),
+		Voters: append([]topology.MemberNumber{}, d.Voters...),
 		Nodes:  make([]NodeStatus, len(d.Members)), Shards: make([]ShardStatus, len(d.Assignments)),
 		Moves: []MoveStatus{}, Planned: []PlannedMove{}, Links: []PeerLink{}, ReplicationStatus: ReplicationStatus{ReplicationFactor: d.ReplicationFactor, Failovers: []FailoverStatus{}},
 	}
@@ -297,13 +297,13 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 	for i, loss := range d.Losses {
 		st.Losses[i] = LossStatusOf(loss)
 	}
-	shardCounts := map[directory.MemberNumber]int{}
+	shardCounts := map[topology.MemberNumber]int{}
 	for i, p := range d.Assignments {
-		first, count := directory.SlotRange(i, d.Shards())
+		first, count := topology.SlotRange(i, d.Shards())
 		primary := d.Member(p.Primary)
 		st.Shards[i] = ShardStatus{
 			Shard: i, FirstSlot: first, LastSlot: first + count - 1, Primary: p.Primary, Epoch: p.Epoch,
-			Up: primary != nil && primary.State != directory.Down, Keys: Unknown,
+			Up: primary != nil && primary.State != topology.Down, Keys: Unknown,
 			LostAt: p.LostAt, LostKeys: p.LostKeys, To: p.MoveTarget, UnderReplicated: p.UnderReplicated,
 		}
 		shardCounts[p.Primary]++
@@ -323,12 +323,12 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 		}
 		st.Nodes[i].InSync, st.Nodes[i].Syncing = replicasOf(d, m)
 		for _, c := range slices.Backward(m.Stale[:]) {
-			if replica := d.Member(c.Member); replica != nil && replica.State != directory.Down {
+			if replica := d.Member(c.Member); replica != nil && replica.State != topology.Down {
 				st.Nodes[i].StaleAt = replica.Number
 			}
 		}
-		underReplicated := func(a directory.Assignment) bool { return a.Primary == m.Number && a.UnderReplicated }
-		if replica := d.Member(m.DiskReplica); replica != nil && replica.State != directory.Down && !slices.ContainsFunc(d.Assignments, underReplicated) {
+		underReplicated := func(a topology.Assignment) bool { return a.Primary == m.Number && a.UnderReplicated }
+		if replica := d.Member(m.DiskReplica); replica != nil && replica.State != topology.Down && !slices.ContainsFunc(d.Assignments, underReplicated) {
 			st.Nodes[i].StoredAt = replica.Number
 		}
 	}
@@ -336,12 +336,12 @@ func StatusOf(d *directory.Topology) *ClusterStatus {
 }
 
 // copiesOf returns the members that have a copy of what m has, and those that are being given one.
-func replicasOf(d *directory.Topology, m *directory.Member) (inSync, syncing []directory.MemberNumber) {
-	inSync, syncing = []directory.MemberNumber{}, []directory.MemberNumber{}
+func replicasOf(d *topology.Topology, m *topology.Member) (inSync, syncing []topology.MemberNumber) {
+	inSync, syncing = []topology.MemberNumber{}, []topology.MemberNumber{}
 	for _, c := range d.InSyncReplicas(m.Number) {
 		inSync = append(inSync, c.Number)
 	}
-	if m.State == directory.Down || m.Restarting {
+	if m.State == topology.Down || m.Restarting {
 		return inSync, syncing
 	}
 	for _, n := range placement.Replicas(d.Members, m.Number, d.ReplicationFactor-1) {
@@ -354,8 +354,8 @@ func replicasOf(d *directory.Topology, m *directory.Member) (inSync, syncing []d
 
 // fills tells whether m has something to give to a partner. One that rests gets nothing, and a shard that is lent is copied
 // to its lender only.
-func needsFullSync(d *directory.Topology, m, replica *directory.Member) bool {
-	missing := func(a directory.Assignment) bool {
+func needsFullSync(d *topology.Topology, m, replica *topology.Member) bool {
+	missing := func(a topology.Assignment) bool {
 		return a.Primary == m.Number && !a.ReplicatedOn(replica.IncarnationID) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
 	}
 	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, missing))
@@ -367,10 +367,10 @@ const Unreachable = "unreachable"
 
 // Judge puts what this node sees into the status: whether it has a quorum, and who does
 // not answer it.
-func (st *ClusterStatus) ApplyLocalView(quorum bool, unresponsive func(directory.MemberNumber) bool) {
+func (st *ClusterStatus) ApplyLocalView(quorum bool, unresponsive func(topology.MemberNumber) bool) {
 	st.Quorum = quorum
 	for i := range st.Nodes {
-		if n := &st.Nodes[i]; n.Number != st.Self && n.State != directory.Down.String() && unresponsive(n.Number) {
+		if n := &st.Nodes[i]; n.Number != st.Self && n.State != topology.Down.String() && unresponsive(n.Number) {
 			n.State, n.Since = Unreachable, 0
 		}
 	}
@@ -389,7 +389,7 @@ func (st *ClusterStatus) Drained(n *NodeStatus) bool {
 }
 
 // Node returns the member with this number, nil if there is none.
-func (st *ClusterStatus) Node(n directory.MemberNumber) *NodeStatus {
+func (st *ClusterStatus) Node(n topology.MemberNumber) *NodeStatus {
 	for i := range st.Nodes {
 		if st.Nodes[i].Number == n {
 			return &st.Nodes[i]

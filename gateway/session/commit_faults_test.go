@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 )
 
 // setState changes the state of a node in the directory, and tells the observers.
-func (tr *troupe) setState(node int, state directory.State, observers ...int) {
-	tr.change(func(d *directory.Topology) { d.Members[node].State = state })
+func (tr *troupe) setState(node int, state topology.State, observers ...int) {
+	tr.change(func(d *topology.Topology) { d.Members[node].State = state })
 	for _, i := range observers {
 		tr.follow(i)
 	}
@@ -43,7 +43,7 @@ func TestFailedPostponedCommandPreventsCommit(t *testing.T) {
 		return proxies[1].stall.Load() == nil && proxies[2].stall.Load() == nil
 	})
 	tr.stop(0)
-	tr.setState(0, directory.Down, 1, 2)
+	tr.setState(0, topology.Down, 1, 2)
 	if got := tr.resolved(tr.dial(2), balance); got != "nil" {
 		t.Errorf("the balance is %q although the command before INCRBY has failed", got)
 	}
@@ -62,12 +62,12 @@ func TestTransactionIsWholeAfterEachNodeWasDown(t *testing.T) {
 		return <-locked
 	})
 
-	tr.setState(1, directory.Down, 0)
+	tr.setState(1, topology.Down, 0)
 	outcome := first.read()
-	tr.setState(1, directory.Up)
-	tr.setState(0, directory.Down, 1)
+	tr.setState(1, topology.Up)
+	tr.setState(0, topology.Down, 1)
 	remoteValue := tr.resolved(second, remote)
-	tr.setState(0, directory.Up, 0, 1)
+	tr.setState(0, topology.Up, 0, 1)
 	if localValue := tr.resolved(first, local); localValue != remoteValue {
 		t.Errorf("MSET was answered %q, and left the values %q and %q", outcome, localValue, remoteValue)
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -28,7 +28,7 @@ type Tracker interface {
 	// Counts returns how many clients of this node keep copies, and how many prefixes they follow.
 	Counts() (clients, prefixes int)
 	// Follow makes it follow a newer directory. Calls must not overlap.
-	ApplyTopology(d *directory.Topology)
+	ApplyTopology(d *topology.Topology)
 	// Tick is to be called a few times a second.
 	Tick()
 	// Tracked tells whether any client of this node keeps copies.

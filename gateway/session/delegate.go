@@ -1,13 +1,13 @@
 package session
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
 	"github.com/troupedb/troupe/shard/wire"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // delegate sends a call whole to the node that has all of its keys, if one does, or with whose keys it begins: see
@@ -54,7 +54,7 @@ func (f *inflight) resendCall(r *retry) {
 
 // ownerOfAll returns the other node that has all keys of a call, 0 if there is none, and the slot of one of them. Of a SCAN
 // these are the keys that it probably reads.
-func (w *worker) soleRemotePrimary(call *saga.Call) (primary directory.MemberNumber, keySlot uint16) {
+func (w *worker) soleRemotePrimary(call *saga.Call) (primary topology.MemberNumber, keySlot uint16) {
 	env := w.srv.Env
 	if keySlot, ok := env.StartSlot(call); ok {
 		return env.Shards[env.Slots.Shard(keySlot)].RemotePrimary(), keySlot
@@ -107,7 +107,7 @@ func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 		}
 		a := s.Replies.find(ticket)
 		f.markReturned(a)
-		call := &saga.Call{Cmd: r.Cmd, Args: words.Clone(r.Args), DB: r.DB, Allowance: a.allowance}
+		call := &saga.Call{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), DB: r.DB, Allowance: a.allowance}
 		s.router.prepareCall(call, &reply.Writer{Proto: s.Conn.W.Proto})
 		f.coordinate(call, ticket)
 	})

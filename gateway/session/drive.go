@@ -3,10 +3,10 @@ package session
 import (
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -28,7 +28,7 @@ func (w *worker) tooManyCalls(info *command.Info) bool {
 
 // alarm gives a loop a turn within coordinator.GroupPatience, also if nothing else happens.
 type wakeupTimer struct {
-	conn  *netloop.Conn // any of the loop's, also one that has ended
+	conn  *eventloop.Conn // any of the loop's, also one that has ended
 	armed bool
 }
 
@@ -109,7 +109,7 @@ func (f *inflight) chain(call *saga.Call) bool {
 type driver inflight
 
 // Order implements coordinator.Driver.
-func (d *driver) SendRequest(to directory.MemberNumber, o *engine.SagaRequest) bool {
+func (d *driver) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	return d.s.w.loop.SendSagaRequest(to, o)
 }
 

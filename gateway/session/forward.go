@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/wire"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 const (
@@ -56,7 +56,7 @@ type retryQueue struct {
 func (r *retryQueue) pending() bool { return r != nil && len(r.list) > 0 }
 
 // forward sends a command to the node that has its shard, unless a copy here will do.
-func (f *inflight) forward(primary directory.MemberNumber, c keyCommand) {
+func (f *inflight) forward(primary topology.MemberNumber, c keyCommand) {
 	if f.s.ReadOnly && c.cmd.Flags&command.ReadOnly != 0 && f.s.readFromReplica(c) {
 		return
 	}
@@ -66,19 +66,19 @@ func (f *inflight) forward(primary directory.MemberNumber, c keyCommand) {
 	if assigned.Primary == primary && !f.retries.pending() && !f.topo.LacksCommand(primary, c.cmd.Number) && f.send(assigned, &c, ticket) {
 		return
 	}
-	c.args = words.Clone(c.args)
+	c.args = argbuf.Clone(c.args)
 	f.retry(ticket, c)
 }
 
 // reroute retries a command whose shard has just left this node.
 func (f *inflight) reroute(c keyCommand) {
-	c.args = words.Clone(c.args)
+	c.args = argbuf.Clone(c.args)
 	f.retry(f.begin(f.s.last), c)
 }
 
 // request sends a command to a shard on another node. It is false if there is no stream, or the node is too
 // slow.
-func (f *inflight) send(to *directory.Assignment, c *keyCommand, ticket uint64) bool {
+func (f *inflight) send(to *topology.Assignment, c *keyCommand, ticket uint64) bool {
 	w, conn := f.s.w, f.s.Conn
 	w.remote = wire.Request{Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: to.Epoch, Client: c.client}
 	a := f.s.Replies.find(ticket)
@@ -268,7 +268,7 @@ func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 
 // down tells whether a member of d does not answer. It is true, too, for one that has left the cluster since:
 // its shards have moved.
-func (srv *Server) isDown(d *directory.Topology, number directory.MemberNumber) bool {
+func (srv *Server) isDown(d *topology.Topology, number topology.MemberNumber) bool {
 	m := d.Member(number)
-	return m == nil || m.State == directory.Down || srv.PeerNet.Suspected(number)
+	return m == nil || m.State == topology.Down || srv.PeerNet.Suspected(number)
 }

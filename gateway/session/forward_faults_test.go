@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // Shards change hands while clients write, and nodes learn of it one after the other,
@@ -53,9 +53,9 @@ func (tr *troupe) move(r *rand.Rand) {
 	index := r.IntN(troupeShards)
 	from := int(tr.dir.Assignments[index].Primary) - 1
 	to := (from + 1 + r.IntN(2)) % 3
-	tr.change(func(d *directory.Topology) {
+	tr.change(func(d *topology.Topology) {
 		p := &d.Assignments[index]
-		p.Primary, p.Epoch, p.LostAt = directory.MemberNumber(to+1), p.Epoch+1, int64(d.Epoch)
+		p.Primary, p.Epoch, p.LostAt = topology.MemberNumber(to+1), p.Epoch+1, int64(d.Epoch)
 	})
 	tr.follow(from)
 	tr.settle(from, index)
@@ -141,7 +141,7 @@ func TestNodeDiesWithCommandsUnderWay(t *testing.T) {
 		c.send(words("SET", dead, "y"))
 		c.send(words("GET", far))
 		later.send(words("GET", dead))
-		tr.change(func(d *directory.Topology) { d.Members[1].State = directory.Down })
+		tr.change(func(d *topology.Topology) { d.Members[1].State = topology.Down })
 		tr.follow(0)
 		tr.follow(2)
 		for _, want := range []string{"-CLUSTERDOWN", "$x"} {
@@ -167,8 +167,8 @@ func TestNodeDiesWithCommandsUnderWay(t *testing.T) {
 func TestCopyTakesOver(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tr := newTroupe(t, 3, portable)
-		tr.change(func(d *directory.Topology) {
-			d.ReplicationFactor, d.Members[1].InSync[0] = 2, directory.Replica{Member: 3, IncarnationID: 3}
+		tr.change(func(d *topology.Topology) {
+			d.ReplicationFactor, d.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 		})
 		for i := range tr.nodes {
 			tr.follow(i)
@@ -186,12 +186,12 @@ func TestCopyTakesOver(t *testing.T) {
 		})
 		<-stopped
 		c.send(slices.Concat(words("SET", lost, "x"), words("GET", near), words("GET", lost)))
-		tr.change(func(d *directory.Topology) { d.Members[1].State = directory.Down })
+		tr.change(func(d *topology.Topology) { d.Members[1].State = topology.Down })
 		tr.follow(0)
 		tr.follow(2)
 		time.Sleep(20 * time.Millisecond)
-		tr.change(func(d *directory.Topology) {
-			d.Members[1].InSync, d.Members[1].IncarnationID = [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
+		tr.change(func(d *topology.Topology) {
+			d.Members[1].InSync, d.Members[1].IncarnationID = [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
 			for i := range d.Assignments {
 				if p := &d.Assignments[i]; p.Primary == 2 {
 					p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true
@@ -228,7 +228,7 @@ func TestNodeLeavesWithCommandsUnderWay(t *testing.T) {
 		tr.busy(1, 1, func(waiting func(int)) {
 			c.send(slices.Concat(words("SET", key, "x"), words("GET", key), words("SET", other, "x")))
 			waiting(1)
-			tr.change(func(d *directory.Topology) {
+			tr.change(func(d *topology.Topology) {
 				d.Members = append(d.Members[:1], d.Members[2:]...)
 				for i := range d.Assignments {
 					if p := &d.Assignments[i]; p.Primary == 2 {
@@ -257,7 +257,7 @@ func TestShardThatNobodyHas(t *testing.T) {
 	c := tr.dial(0)
 	lost, near := keyAt(1, 1), keyAt(0, 1)
 	// Node 1 takes it that the shard is at node 2 under a newer epoch.
-	tr.change(func(d *directory.Topology) { d.Assignments[1].Epoch = 9 })
+	tr.change(func(d *topology.Topology) { d.Assignments[1].Epoch = 9 })
 	tr.follow(0)
 	began := time.Now()
 	c.expect("SET "+near+" x", "+OK")
@@ -324,7 +324,7 @@ func TestNothingIsCarriedOutTwice(t *testing.T) {
 			})
 		}
 		for i := range 60 {
-			node, other := tr.nodes[i%3], directory.MemberNumber((i+1+i/3%2)%3+1)
+			node, other := tr.nodes[i%3], topology.MemberNumber((i+1+i/3%2)%3+1)
 			node.Server.PeerNet.Suspect(other, true)
 			node.Server.PeerNet.Suspect(other, false)
 			time.Sleep(5 * time.Millisecond)

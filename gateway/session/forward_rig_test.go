@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/slot"
@@ -25,8 +25,8 @@ const patience = 30 * time.Second
 // test makes.
 type troupe struct {
 	t     testing.TB
-	nodes []*gateway.Gateway
-	dir   *directory.Topology
+	nodes []*server.Gateway
+	dir   *topology.Topology
 	gone  []bool // by node: it has been stopped
 }
 
@@ -41,30 +41,30 @@ func newTroupe(t testing.TB, n int, portable bool) *troupe {
 // newTroupeBehind is newTroupe for nodes that advertise another peer port than the one they listen on.
 func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *troupe {
 	t.Helper()
-	tr := &troupe{t: t, gone: make([]bool, n), dir: &directory.Topology{
-		Slots: directory.EvenSlots(troupeShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), ClusterName: "test",
-		Assignments: make([]directory.Assignment, troupeShards),
+	tr := &troupe{t: t, gone: make([]bool, n), dir: &topology.Topology{
+		Slots: topology.EvenSlots(troupeShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), ClusterName: "test",
+		Assignments: make([]topology.Assignment, troupeShards),
 	}}
 	for i := range tr.dir.Assignments {
-		tr.dir.Assignments[i] = directory.Assignment{Primary: directory.MemberNumber(i%n + 1), Epoch: 1}
+		tr.dir.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg := gateway.DefaultConfig()
+		cfg := server.DefaultConfig()
 		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, troupeShards, l, slog.New(slog.DiscardHandler), portable
 		cfg.ColdKeys = -1 // so that few keys are enough for prefetching
 		port := advertise(i, l.Addr().(*net.TCPAddr).Port)
-		g, err := gateway.Start(cfg)
+		g, err := server.Start(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { tr.stop(i) })
 		tr.nodes = append(tr.nodes, g)
-		tr.dir.Members = append(tr.dir.Members, directory.Member{
-			Number: directory.MemberNumber(i + 1), IncarnationID: directory.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
+		tr.dir.Members = append(tr.dir.Members, topology.Member{
+			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
@@ -102,16 +102,16 @@ func (tr *troupe) follow(i int) {
 		return
 	}
 	mine := *tr.dir
-	mine.Self = directory.MemberNumber(i + 1)
+	mine.Self = topology.MemberNumber(i + 1)
 	tr.nodes[i].ApplyTopology(&mine)
 }
 
 // change makes a newer directory, of which nobody knows yet.
-func (tr *troupe) change(f func(d *directory.Topology)) {
+func (tr *troupe) change(f func(d *topology.Topology)) {
 	next := *tr.dir
 	next.Epoch++
-	next.Members = append([]directory.Member(nil), next.Members...)
-	next.Assignments = append([]directory.Assignment(nil), next.Assignments...)
+	next.Members = append([]topology.Member(nil), next.Members...)
+	next.Assignments = append([]topology.Assignment(nil), next.Assignments...)
 	f(&next)
 	tr.dir = &next
 }
@@ -123,7 +123,7 @@ func (tr *troupe) settle(i, index int) {
 	<-done
 }
 
-var troupeSlots = directory.EvenSlots(troupeShards)
+var troupeSlots = topology.EvenSlots(troupeShards)
 
 // keyAt returns a key of a shard, one of many.
 func keyAt(index, which int) string {

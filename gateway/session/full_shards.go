@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // A shard that has reached data.Capacity refuses single-key writes by itself. The steps of a transaction cannot fail in
@@ -15,7 +15,7 @@ import (
 // fullShards is what the nodes of the cluster, including this one, have reported about their shards.
 type fullShards struct {
 	mu      sync.Mutex
-	reports map[directory.MemberNumber]fullShardsReport
+	reports map[topology.MemberNumber]fullShardsReport
 }
 
 type fullShardsReport struct {
@@ -25,12 +25,12 @@ type fullShardsReport struct {
 
 // NoteFullShards records which of a node's shards are full, and updates Limits.FullShards. A report expires unless it is
 // repeated, because its node may have failed. It may be called from any goroutine.
-func (srv *Server) ReportFullShards(node directory.MemberNumber, shards []int) {
+func (srv *Server) ReportFullShards(node topology.MemberNumber, shards []int) {
 	f, now := &srv.admission.fullShards, time.Now().UnixMilli()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.reports == nil {
-		f.reports = map[directory.MemberNumber]fullShardsReport{}
+		f.reports = map[topology.MemberNumber]fullShardsReport{}
 	}
 	f.reports[node] = fullShardsReport{shards, now + fullReportTTLMillis}
 	var all []int

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // Histogram counts calls by how long they took, from their begin until the reply was there: in four buckets an octave, from
@@ -43,9 +43,9 @@ func bucketEstimate(bucket int) time.Duration {
 }
 
 // Classes returns the counts in the classes of figures.Took.
-func (h *Histogram) Classes() (t figures.Histogram) {
+func (h *Histogram) Classes() (t stats.Histogram) {
 	for bucket, n := range h {
-		t[figures.BucketOf(bucketEstimate(bucket))] += uint32(n)
+		t[stats.BucketOf(bucketEstimate(bucket))] += uint32(n)
 	}
 	return t
 }

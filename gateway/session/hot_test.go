@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -23,8 +23,8 @@ func (noEffects) Notify(int, engine.Class, string, []byte) {}
 
 // client is a session without a socket.
 type client struct {
-	session netloop.Session
-	conn    *netloop.Conn
+	session eventloop.Session
+	conn    *eventloop.Conn
 	server  *session.Server
 	worker  any
 	tick    func()
@@ -56,7 +56,7 @@ func newClientOf(t testing.TB, coldKeys int) *client {
 	}
 	server := session.NewServer(node.Env, nil, session.Commands)
 	server.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 1, MaxBulk: 1 << 20, MaxQuery: 1 << 20, Slow: session.SlowLimits{Micros: 10000}})
-	c := &client{conn: &netloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
+	c := &client{conn: &eventloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
 	c.tick = func() { node.Tick(time.Now().UnixMilli(), 0) }
 	if c.session = server.Ports.Plain.Open(c.conn, c.worker); c.session == nil {
 		t.Fatalf("refused: %s", c.conn.W.Buf)
@@ -134,7 +134,7 @@ func TestArrivalsDoNotAllocate(t *testing.T) {
 		t.Fatal("nothing is prepared for")
 	}
 	in := []byte(encode("SET key:1 value"))
-	list := []netloop.Input{{Session: c.session, In: in}, {Session: c.session, In: []byte(encode("GET key:2"))}}
+	list := []eventloop.Input{{Session: c.session, In: in}, {Session: c.session, In: []byte(encode("GET key:2"))}}
 	both := func() {
 		c.server.Prefetch(c.worker, list)
 		c.run(in)

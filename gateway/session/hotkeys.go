@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 )
 
@@ -18,7 +18,7 @@ type hotKeySampler struct {
 	names           []byte // of samples, one after the other
 	samples         []keySample
 	keys            []command.KeyPos // room for those of one command
-	top             figures.Top
+	top             stats.Top
 	lastReport      time.Time
 }
 
@@ -95,21 +95,21 @@ const hotKeyHistorySeconds = 600
 // HotKeys are the keys that have taken most time of this node's clients, second by second.
 type HotKeys struct {
 	mu       sync.Mutex
-	top      figures.Top  // of this second
+	top      stats.Top    // of this second
 	history  []hotSecond  // the latest last
 	tracking *HotTracking // nil: nobody has said HOTKEYS START
 }
 
 type hotSecond struct {
 	at  int64 // Unix time of its end
-	top figures.Top
+	top stats.Top
 }
 
 // Between returns the hot keys from one Unix time to another, the hottest first, and how many seconds a second all keys took.
-func (h *HotKeys) Between(from, to int64) (keys []figures.HotKey, busy float64) {
+func (h *HotKeys) Between(from, to int64) (keys []stats.HotKey, busy float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var sum figures.Top
+	var sum stats.Top
 	seconds := 0.0
 	for i := range h.history {
 		if s := &h.history[i]; s.at >= from && s.at <= to {
@@ -133,14 +133,14 @@ func (h *HotKeys) closeSecond(at int64) {
 type HotTracking struct {
 	Began, Until time.Time
 	Count        int // of keys that are asked for
-	top          figures.Top
+	top          stats.Top
 }
 
 // Active tells whether it goes on; t may be nil.
 func (t *HotTracking) Active(now time.Time) bool { return t != nil && now.Before(t.Until) }
 
 // Keys returns the keys, with Busy in seconds, and how many seconds all keys took.
-func (t *HotTracking) Keys() ([]figures.HotKey, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
+func (t *HotTracking) Keys() ([]stats.HotKey, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
 
 // Track replaces the tracking, nil if there is none, by what f returns. Only f may use it.
 func (h *HotKeys) UpdateTracking(f func(*HotTracking) *HotTracking) {

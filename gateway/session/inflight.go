@@ -1,13 +1,13 @@
 package session
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // inflight are the commands of a session that run elsewhere: on the node that has their key, at a busy shard of
@@ -16,7 +16,7 @@ import (
 type inflight struct {
 	s *Session
 	// dir routes all of them, so that commands on one key take the same way and stay in order.
-	topo          *directory.Topology
+	topo          *topology.Topology
 	keys          keySet // of all commands since none was in flight
 	sagas         int    // how many of those were sagas
 	keyspaceReads int    // how many of those were about all keys: DBSIZE and SCAN
@@ -153,7 +153,7 @@ func (f *inflight) canPipeline(args [][]byte) bool {
 func (f *inflight) postToShard(h *shard.Handle, req *engine.Request) {
 	f.s.Server.Stats.Posted.Add(1)
 	owned := *req
-	owned.Args, owned.MaxElements = words.Clone(req.Args), 0
+	owned.Args, owned.MaxElements = argbuf.Clone(req.Args), 0
 	ticket := f.begin(f.s.last)
 	owned.Epoch = f.topo.Assignments[h.Index].Epoch // the shard may move away, and back, before it runs
 	f.s.Replies.pauseUntilDrained()                 // on one node a client's commands run one after the other

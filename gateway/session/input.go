@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/data"
 )
@@ -11,14 +11,14 @@ import (
 type input struct {
 	parser        resp.Parser
 	limits        resp.Limits
-	settings      *Limits           // what limits was made of
-	largeArg      netloop.LargeRead // the large word that is being read
-	extents       []*data.Extent    // of the large words of the command in progress
-	largeArgBytes int               // their bytes
-	size          int               // bytes that the session got in this turn
-	heldArgs      [][]byte          // a command with large words that has waited for that, nil: none
-	held          bool              // a command waits for the end of CLIENT PAUSE
-	lastActive    int64             // when the last input came, Unix milliseconds
+	settings      *Limits             // what limits was made of
+	largeArg      eventloop.LargeRead // the large word that is being read
+	extents       []*data.Extent      // of the large words of the command in progress
+	largeArgBytes int                 // their bytes
+	size          int                 // bytes that the session got in this turn
+	heldArgs      [][]byte            // a command with large words that has waited for that, nil: none
+	held          bool                // a command waits for the end of CLIENT PAUSE
+	lastActive    int64               // when the last input came, Unix milliseconds
 }
 
 // refresh applies settings that have changed.
@@ -37,7 +37,7 @@ const crlfLen = 2
 
 // begin starts to read a large word, if rest, an unfinished command, ends in one, into memory that a
 // shard can take over.
-func (in *input) beginLargeArg(c *netloop.Conn, w *worker, rest []byte) (consumed int) {
+func (in *input) beginLargeArg(c *eventloop.Conn, w *worker, rest []byte) (consumed int) {
 	prefix, size := in.parser.Detach(rest, &in.limits)
 	if size == 0 {
 		return 0
@@ -48,7 +48,7 @@ func (in *input) beginLargeArg(c *netloop.Conn, w *worker, rest []byte) (consume
 }
 
 // received gives the parser the large word. It is false if some of it has not arrived yet.
-func (in *input) finishLargeArg(c *netloop.Conn, w *worker) bool {
+func (in *input) finishLargeArg(c *eventloop.Conn, w *worker) bool {
 	if !in.largeArg.Complete(c) {
 		return false
 	}

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -165,14 +165,14 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 // fullNodes are the other nodes that have no room. Each counts until a time in Unix milliseconds, unless it says so again.
 type fullNodes struct {
 	until atomic.Int64 // the last of them
-	nodes [directory.MaxMembers + 1]atomic.Int64
+	nodes [topology.MaxMembers + 1]atomic.Int64
 }
 
 // fullFor is how long a node counts as full after it has said so, in milliseconds.
 const fullReportTTLMillis = 5000
 
 // NoteFull notes whether another node has said that it has no room.
-func (srv *Server) ReportFull(node directory.MemberNumber, full bool) {
+func (srv *Server) ReportFull(node topology.MemberNumber, full bool) {
 	f, until := &srv.admission.full, int64(0)
 	if full {
 		until = time.Now().UnixMilli() + fullReportTTLMillis
@@ -182,7 +182,7 @@ func (srv *Server) ReportFull(node directory.MemberNumber, full bool) {
 }
 
 // HasRoom tells whether another node has not said lately that it is full.
-func (srv *Server) HasMemory(node directory.MemberNumber) bool {
+func (srv *Server) HasMemory(node topology.MemberNumber) bool {
 	return srv.admission.full.nodes[node].Load() < time.Now().UnixMilli()
 }
 
@@ -204,7 +204,7 @@ func (s *Session) scriptCheck() func(command.Flag) reply.Error {
 }
 
 // mayDebug tells whether a client at this address may use DEBUG.
-func (l *Limits) mayDebug(c *netloop.Conn) bool {
+func (l *Limits) mayDebug(c *eventloop.Conn) bool {
 	return l.Debug == DebugAll || l.Debug == DebugLocal && isLocal(c)
 }
 

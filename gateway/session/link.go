@@ -6,17 +6,17 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/figures"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Replication with Redis servers: they may be replicas of the cluster (gateway/export), and the cluster may follow one as its
-// master (gateway/importer).
+// Replication with Redis servers: they may be replicas of the cluster (gateway/redisync/downstream), and the cluster may follow one as its
+// master (gateway/redisync/upstream).
 
 // Role is what a connection is for.
 type ConnRole uint8
@@ -98,12 +98,12 @@ type Replication struct {
 
 // Master is what the cluster follows. The catalog has it as JSON.
 type Upstream struct {
-	ID    string                 `json:"id"`   // is another one for each import
-	Node  directory.MemberNumber `json:"node"` // that has the link
-	URL   string                 `json:"url"`  // with its password; empty: files that a client sends
-	Host  string                 `json:"host"`
-	Port  int                    `json:"port"`
-	State UpstreamState          `json:"-"` // as its node has said last
+	ID    string                `json:"id"`   // is another one for each import
+	Node  topology.MemberNumber `json:"node"` // that has the link
+	URL   string                `json:"url"`  // with its password; empty: files that a client sends
+	Host  string                `json:"host"`
+	Port  int                   `json:"port"`
+	State UpstreamState         `json:"-"` // as its node has said last
 	// RequestedBy describes the client that started the import.
 	RequestedBy string `json:"requested_by"`
 }
@@ -119,7 +119,7 @@ func (m *Upstream) Address() string {
 // Orphaned tells whether the node that has the link is down or gone. It could not say so in State.
 func (m *Upstream) Orphaned(srv *Server) bool {
 	node := srv.Env.Topology.Load().Member(m.Node)
-	return node == nil || node.State == directory.Down
+	return node == nil || node.State == topology.Down
 }
 
 // StateAt returns the state of the link as a node knows it.
@@ -144,7 +144,7 @@ type Importer interface {
 	// Offset returns up to where this node has carried out the master's stream, 0 if another node has the link.
 	Offset() int64
 	// Figures returns how the import is, nil if there is none.
-	Stats() *figures.Import
+	Stats() *stats.Import
 	// TakeEvents returns the cluster events that imports have caused since the last call, the oldest first.
 	TakeEvents() []string
 }
@@ -198,8 +198,8 @@ func (srv *Server) UnblockForImport() {
 }
 
 // OpenMaster returns the netloop.Opener of a connection within the process that brings a master's commands.
-func (srv *Server) UpstreamOpener(remote string) netloop.Opener {
-	return func(c *netloop.Conn, w any) netloop.Session {
+func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
+	return func(c *eventloop.Conn, w any) eventloop.Session {
 		c.Remote = remote
 		s := newSession(&Port{server: srv, Number: srv.Ports.Plain.Number}, c, w.(*worker))
 		s.User, s.Authed, s.NoEvict, s.Link = acl.Node, true, true, &ReplicationLink{Role: RoleUpstream}

@@ -2,9 +2,9 @@ package session
 
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // What clients in MONITOR see of others. Administration is nobody's business, and no password is shown.
@@ -15,7 +15,7 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 		s.run(info, args)
 		return
 	}
-	shown := words.Clone(redacted(info, args)) // a shard may take over large words
+	shown := argbuf.Clone(redacted(info, args)) // a shard may take over large words
 	if info.Flags&command.SkipMonitor != 0 {
 		s.feedMonitors(s.DB, shown)
 		s.run(info, args)

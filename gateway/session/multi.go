@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // transaction is what a client has begun by MULTI and WATCH.
@@ -25,8 +25,8 @@ type transaction struct {
 // queue is the commands between MULTI and EXEC.
 type multiQueue struct {
 	commands []saga.Queued
-	failed   bool       // one was refused: EXEC will be too
-	args     words.List // of commands
+	failed   bool        // one was refused: EXEC will be too
+	args     argbuf.List // of commands
 }
 
 // add queues a command.
@@ -201,7 +201,7 @@ func watch(s *Session, r *LocalCall) {
 		r.Out.Error(errWatchInMulti)
 		return
 	}
-	db, keys := s.DB, words.Clone(r.Args[1:])
+	db, keys := s.DB, argbuf.Clone(r.Args[1:])
 	call := &s.w.call
 	*call = saga.Call{Cmd: s.Server.Env.Find(saga.WatchName), Args: r.Args, DB: db}
 	s.router.runCall(call, func(out *reply.Writer) {

@@ -3,7 +3,7 @@ package session
 import (
 	"time"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/engine"
@@ -45,7 +45,7 @@ const (
 	// maxInFlight is how many commands may be in flight.
 	maxInFlight = 1024
 	// maxEarly is how many bytes of replies may wait for those before them.
-	maxEarlyBytes = netloop.SoftOutputLimit
+	maxEarlyBytes = eventloop.SoftOutputLimit
 )
 
 // pipeMemory is memory that the pipes of a loop share. A pipe that awaits nothing has none.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
@@ -47,15 +47,17 @@ func (srv *Server) SetPorts(plain, clusterMode int, clusterEnabled bool) {
 }
 
 // Open is the netloop.Opener of the port's clients.
-func (p *Port) Open(c *netloop.Conn, w any) netloop.Session {
+func (p *Port) Open(c *eventloop.Conn, w any) eventloop.Session {
 	return p.open(c, w, isLocal(c), nil)
 }
 
 // OpenVerified is Open for a client that has shown a valid certificate, which protects the node as a password does.
-func (p *Port) OpenVerified(c *netloop.Conn, w any) netloop.Session { return p.open(c, w, true, nil) }
+func (p *Port) OpenVerified(c *eventloop.Conn, w any) eventloop.Session {
+	return p.open(c, w, true, nil)
+}
 
 // open opens a session. Protected mode does not refuse a trusted client. user is who it is logged in as, or nil.
-func (p *Port) open(c *netloop.Conn, w any, trusted bool, user *acl.User) netloop.Session {
+func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) eventloop.Session {
 	srv := p.server
 	if srv.Loading() != "" {
 		srv.loading.mu.RLock()

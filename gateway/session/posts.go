@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -15,7 +15,7 @@ const errConnClosed reply.Error = "ERR the connection has ended"
 // posts runs functions on the loop of a session's connection. A panic in one closes the connection, as
 // the session's state may be wrong then.
 type loopPoster struct {
-	conn   *netloop.Conn
+	conn   *eventloop.Conn
 	server *Server
 	closed atomic.Bool // the connection has ended
 

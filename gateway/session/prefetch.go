@@ -2,7 +2,7 @@ package session
 
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -107,7 +107,7 @@ func (a *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 }
 
 // Arrived implements netloop.Handler: it prefetches the memory of the keys of several clients' first commands.
-func (srv *Server) Prefetch(w any, list []netloop.Input) {
+func (srv *Server) Prefetch(w any, list []eventloop.Input) {
 	if !srv.Env.Cold.Load() {
 		return
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/reply"
 )
 
@@ -12,8 +12,8 @@ import (
 // by the promoted replica, but expensive ones are not, because they may have caused the failure.
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	tr := newTroupe(t, 3, false)
-	tr.change(func(d *directory.Topology) {
-		d.ReplicationFactor, d.Members[1].InSync[0] = 2, directory.Replica{Member: 3, IncarnationID: 3}
+	tr.change(func(d *topology.Topology) {
+		d.ReplicationFactor, d.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 	})
 	for i := range tr.nodes {
 		tr.follow(i)
@@ -44,8 +44,8 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 		tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Connected(2) })
 	})
 	<-stopped
-	tr.change(func(d *directory.Topology) {
-		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID = directory.Down, [directory.MaxReplicationFactor - 1]directory.Replica{}, 4
+	tr.change(func(d *topology.Topology) {
+		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID = topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
 		for i := range d.Assignments {
 			if p := &d.Assignments[i]; p.Primary == 2 {
 				p.Primary, p.Epoch, p.UnderReplicated = 3, p.Epoch+1, true

@@ -3,7 +3,7 @@ package session
 import (
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
@@ -61,7 +61,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 			s.handlePanic(p, at)
 		}
 	}()
-	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < netloop.SoftOutputLimit {
+	for !s.Conn.Paused() && !s.Conn.Closing() && len(s.Conn.W.Buf) < eventloop.SoftOutputLimit {
 		s.Replies.flushReady()
 		args, n, err := s.nextCommand(in[consumed:])
 		if s.Replies.len() > 0 && (err != nil || len(args) > 0 && !s.inflight.canPipeline(args)) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
@@ -14,7 +14,7 @@ import (
 // fail as a node is down. If a copy is to take over from that node, they wait for it.
 
 // standsOf returns the queues of keys by shard.
-func waitQueuesOf(env *saga.Env, d *directory.Topology, keys [][]byte) (queues []waitQueue) {
+func waitQueuesOf(env *saga.Env, d *topology.Topology, keys [][]byte) (queues []waitQueue) {
 	for _, key := range keys {
 		shard := env.ShardOf(key)
 		if !slices.ContainsFunc(queues, func(at waitQueue) bool { return at.shard == shard }) {
@@ -25,11 +25,11 @@ func waitQueuesOf(env *saga.Env, d *directory.Topology, keys [][]byte) (queues [
 }
 
 // moved returns the first queue whose shard has moved or whose node is down, nil if there is none.
-func (b *blockedCommand) movedQueue(d *directory.Topology) *waitQueue {
+func (b *blockedCommand) movedQueue(d *topology.Topology) *waitQueue {
 	for i := range b.queues {
 		at := &b.queues[i]
 		p := &d.Assignments[at.shard]
-		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil || m.State == directory.Down && !d.CanFailOver(m.Number) {
+		if m := d.Member(p.Primary); p.Epoch != at.epoch || m == nil || m.State == topology.Down && !d.CanFailOver(m.Number) {
 			return at
 		}
 	}
@@ -61,7 +61,7 @@ func rerunBlocked(waits []*blockedCommand) {
 // Relocated makes the blocked clients follow a directory, which differs from the one
 // before. It is to be called once d is the newest, and costs nothing to speak of
 // unless shards have moved or nodes gone down, and clients are blocked.
-func (srv *Server) TopologyChanged(before, d *directory.Topology) {
+func (srv *Server) TopologyChanged(before, d *topology.Topology) {
 	srv.admission.minInSync.Store(int32(d.FaultTolerance()))
 	if srv.Stats.Blocked.Load() > 0 && placementChanged(before, d) {
 		requeueBlocked(srv.blockedCommands(), func(b *blockedCommand) *waitQueue { return b.movedQueue(d) })
@@ -104,7 +104,7 @@ func (srv *Server) blockedCommands() (waits []*blockedCommand) {
 
 // displaced tells whether a shard has another place in d than before, or a member has
 // gone down, or is down and has lost a copy.
-func placementChanged(before, d *directory.Topology) bool {
+func placementChanged(before, d *topology.Topology) bool {
 	if len(before.Assignments) != len(d.Assignments) {
 		return true
 	}
@@ -113,8 +113,8 @@ func placementChanged(before, d *directory.Topology) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(d.Members, func(m directory.Member) bool {
+	return slices.ContainsFunc(d.Members, func(m topology.Member) bool {
 		prev := before.Member(m.Number)
-		return m.State == directory.Down && (prev == nil || prev.State != directory.Down || prev.InSync != m.InSync)
+		return m.State == topology.Down && (prev == nil || prev.State != topology.Down || prev.InSync != m.InSync)
 	})
 }

@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/data/bulk"
 	"github.com/troupedb/troupe/shard/reply"
 )
@@ -13,7 +13,7 @@ type Replies struct {
 	Mode ReplyMode
 
 	reorderBuffer
-	conn *netloop.Conn
+	conn *eventloop.Conn
 	w    *worker
 
 	start     int   // of the reply in conn.W that CLIENT REPLY may suppress

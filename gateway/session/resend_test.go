@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // lossyProxy forwards the peer connections of one node, and can lose a response on its way back.
@@ -91,7 +91,7 @@ func TestOnlyReadsAreResent(t *testing.T) {
 	for _, replicationFactor := range []int{1, 2} {
 		tr, proxies := newProxiedTroupe(t, 2)
 		proxy := &proxies[1]
-		tr.change(func(d *directory.Topology) { d.ReplicationFactor = replicationFactor })
+		tr.change(func(d *topology.Topology) { d.ReplicationFactor = replicationFactor })
 		tr.follow(0)
 		key, primary, gateway := keyAt(1, 1), tr.dial(1), tr.dial(0)
 		const script = "redis.call('INCR', KEYS[1]) return 'lost response'"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/stats"
 )
 
 // sampleCount is over how many samples rates are averaged, as in Redis: with ten a second, over
@@ -21,14 +21,14 @@ type Samples struct {
 	ring [sampleCount]sample
 	next int // the oldest of ring, which the next one replaces
 
-	History    figures.History
-	ShardRates figures.Rates // commands of each shard
+	History    stats.History
+	ShardRates stats.Rates // commands of each shard
 	Survey     Surveyor
 
 	DiskUsage  atomic.Int64 // which part of the disk of the log is used, in thousandths
 	CertExpiry atomic.Int64 // when the node's certificate expires, in Unix milliseconds
 
-	RecentLog *figures.LogBuffer // of the node's log, nil: nobody remembers them
+	RecentLog *stats.LogBuffer // of the node's log, nil: nobody remembers them
 	previous  counterSnapshot
 }
 
@@ -57,33 +57,33 @@ func (srv *Server) Sample(now int64) {
 // counted is how far the counters were whose growth History has, at a time in Unix milliseconds.
 type counterSnapshot struct {
 	at     int64
-	counts [figures.NumMetrics]float64 // of what is measured by its growth
-	took   [figures.NumBuckets]uint64
+	counts [stats.NumMetrics]float64 // of what is measured by its growth
+	took   [stats.NumBuckets]uint64
 }
 
 // remember adds to the history what has happened since it was called before.
 func (srv *Server) recordHistory(now int64) {
 	srv.Metrics.HotKeys.closeSecond(now / 1000)
 	st := &srv.Stats
-	system, user := figures.CPUTimes()
+	system, user := stats.CPUTimes()
 	next, before := counterSnapshot{at: now}, &srv.Samples.previous
-	next.counts = [figures.NumMetrics]float64{
-		figures.Commands: float64(st.Commands.Load()), figures.Reads: float64(srv.Metrics.readCount(srv.Table)), figures.Errors: float64(st.Errors.Load()),
-		figures.BytesIn: float64(st.NetIn.Load()), figures.BytesOut: float64(st.NetOut.Load()), figures.CPU: (system + user).Seconds(),
+	next.counts = [stats.NumMetrics]float64{
+		stats.Commands: float64(st.Commands.Load()), stats.Reads: float64(srv.Metrics.readCount(srv.Table)), stats.Errors: float64(st.Errors.Load()),
+		stats.BytesIn: float64(st.NetIn.Load()), stats.BytesOut: float64(st.NetOut.Load()), stats.CPU: (system + user).Seconds(),
 	}
 	ran := make([]uint64, len(srv.Env.Shards))
 	for i, h := range srv.Env.Shards {
 		ran[i] = h.Engine.CommandCount.Load()
 	}
 	srv.Samples.ShardRates.Update(ran, float64(max(now-before.at, 1))/1000)
-	m := figures.Sample{}
+	m := stats.Sample{}
 	for i, n := range next.counts { // a counter that was reset has grown from zero
 		if n < before.counts[i] {
 			before.counts[i] = 0
 		}
 		m.Values[i] = float32((n - before.counts[i]) * 1000 / float64(max(now-before.at, 1)))
 	}
-	m.Values[figures.Memory], m.Values[figures.Clients] = float32(srv.Env.Memory.Used()), float32(srv.ClientCount())
+	m.Values[stats.Memory], m.Values[stats.Clients] = float32(srv.Env.Memory.Used()), float32(srv.ClientCount())
 	next.took = srv.Metrics.LatencyCounts()
 	for i := range m.Latency {
 		m.Latency[i] = uint32(next.took[i] - min(before.took[i], next.took[i]))

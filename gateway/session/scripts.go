@@ -6,9 +6,9 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // A script that this node does not know may have been loaded or evaluated on another one. So before
@@ -59,7 +59,7 @@ func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Que
 		return false
 	}
 	s.Conn.Pause()
-	owned := words.Clone(args)
+	owned := argbuf.Clone(args)
 	s.Server.fetchScripts(missing, func() { s.poster.postIfOpen(func() { r.redispatch(cmd, owned) }) })
 	return true
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/config/conf"
 	"github.com/troupedb/troupe/gateway/peer"
-	"github.com/troupedb/troupe/gateway/settings/conf"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
@@ -229,7 +229,7 @@ type SaveStatus struct {
 	Count   int           // of this node
 	Done    int64         // keys that the one under way has written
 	// Unloaded is a snapshot file on this node with data that the cluster has not loaded, or nil.
-	Unloaded *figures.SnapshotFile
+	Unloaded *stats.SnapshotFile
 	Loading  LoadProgress
 	Log      LogStatus
 	Loaded   int // keys that were read when the node founded its cluster

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
@@ -19,7 +19,7 @@ type Session struct {
 	ID     uint64
 	Server *Server
 	Port   *Port // that the client has connected to
-	Conn   *netloop.Conn
+	Conn   *eventloop.Conn
 	ConnSettings
 	Replies Replies
 
@@ -86,7 +86,7 @@ type ClientInfo struct {
 	authStart                                int64 // when it connected, or lost its authentication by RESET, Unix milliseconds
 }
 
-func newSession(p *Port, c *netloop.Conn, w *worker) *Session {
+func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
 	s := &Session{ID: p.server.newClientID(), Server: p.server, Port: p, Conn: c, w: w}
 	s.Replies.conn, s.Replies.w, s.Replies.pools = c, w, &w.pools
 	s.poster.conn, s.poster.server = c, s.Server
@@ -199,7 +199,7 @@ func (s *Session) Closed() {
 }
 
 // isLocal tells whether a client is on this machine.
-func isLocal(c *netloop.Conn) bool {
+func isLocal(c *eventloop.Conn) bool {
 	a, err := netip.ParseAddrPort(c.Remote)
 	return c.IsUnix() || err == nil && a.Addr().Unmap().IsLoopback()
 }

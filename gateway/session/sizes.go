@@ -3,7 +3,7 @@ package session
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/command"
@@ -33,7 +33,7 @@ type dbSizeRequest struct {
 
 // nodeTally is what a node has answered, with the epoch of its directory, 0 if it could not tell.
 type nodeTally struct {
-	node  directory.MemberNumber
+	node  topology.MemberNumber
 	epoch uint64
 	view  engine.KeyCounts
 }
@@ -64,7 +64,7 @@ func (z *dbSizer) poll() {
 	for i := range d.Members {
 		n := nodeTally{node: d.Members[i].Number}
 		switch {
-		case !slices.ContainsFunc(d.Assignments, func(a directory.Assignment) bool { return a.Primary == n.node }):
+		case !slices.ContainsFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == n.node }):
 			continue
 		case n.node != d.Self:
 			if w.loop.RequestKeyCounts(n.node, z, uint64(len(z.tallies))) {

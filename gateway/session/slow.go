@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // SLOWLOG. A command takes from when it begins until its reply is there: with the way to other nodes and the wait
@@ -48,7 +48,7 @@ func (l *SlowLimits) enabled() bool { return l.Micros >= 0 || l.SpikeMillis > 0 
 // timing is a command that has begun and is not answered yet.
 type timing struct {
 	start   time.Time
-	args    words.Packed  // as SLOWLOG shows them, empty: it does not want the command
+	args    argbuf.Packed // as SLOWLOG shows them, empty: it does not want the command
 	info    *command.Info // nil: its statistics do not want it
 	calls   uint64        // of these, for how many it stands; 0: for those of its turn, which has not ended
 	took    time.Duration // if it was answered before that
@@ -74,7 +74,7 @@ func (r *router) pendingTiming(ticket uint64, start time.Time) *timing {
 }
 
 // timed gives SLOWLOG a command that was dispatched. shown appends its words as the log shows them.
-func (r *router) submitSlowlog(ticket uint64, start time.Time, took time.Duration, appendArgs func(words.Packed) words.Packed) {
+func (r *router) submitSlowlog(ticket uint64, start time.Time, took time.Duration, appendArgs func(argbuf.Packed) argbuf.Packed) {
 	if t := r.pendingTiming(ticket, start); t != nil {
 		t.args = appendArgs(t.args[:0])
 	} else if r.recordLatency(took) {
@@ -115,7 +115,7 @@ func (r *router) recordLatency(took time.Duration) bool {
 	return l.Micros >= 0 && took.Microseconds() >= l.Micros
 }
 
-func (r *router) logSlow(start time.Time, took time.Duration, args words.Packed) {
+func (r *router) logSlow(start time.Time, took time.Duration, args argbuf.Packed) {
 	s := r.s
 	s.Server.Metrics.SlowLog.add(SlowCommand{
 		ID: s.Server.newClientID(), Began: start.UnixMicro(), Took: took.Microseconds(),
@@ -128,7 +128,7 @@ type SlowCommand struct {
 	ID           uint64 // no other entry of the cluster has it, and later ones of the node have larger ones
 	Began        int64  // Unix microseconds
 	Took         int64  // microseconds
-	Args         words.Packed
+	Args         argbuf.Packed
 	Client, Name string // its address, and as CLIENT SETNAME has it
 }
 
@@ -143,7 +143,7 @@ type SlowLog struct {
 func (l *SlowLog) add(c SlowCommand, limit int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var memory words.Packed
+	var memory argbuf.Packed
 	if n := int64(len(l.list)); n > 0 && n >= limit {
 		memory = l.list[0].Args[:0]
 	}
@@ -202,7 +202,7 @@ var secretArgs = map[string]map[string]int{
 }
 
 // logged appends a command's words as the log shows them: shortened, and without passwords.
-func appendLoggedArgs(to words.Packed, info *command.Info, args [][]byte) words.Packed {
+func appendLoggedArgs(to argbuf.Packed, info *command.Info, args [][]byte) argbuf.Packed {
 	for i, arg := range redacted(info, args[:min(len(args), maxLoggedArgs)]) {
 		switch {
 		case i == maxLoggedArgs-1 && len(args) > maxLoggedArgs:
@@ -233,7 +233,7 @@ func redacted(info *command.Info, args [][]byte) [][]byte {
 }
 
 // logged appends the only command of a transaction, or EXEC and each command as one word.
-func (q *multiQueue) appendSlowlogArgs(to words.Packed) words.Packed {
+func (q *multiQueue) appendSlowlogArgs(to argbuf.Packed) argbuf.Packed {
 	if len(q.commands) == 1 {
 		return appendLoggedArgs(to, q.commands[0].Cmd, q.commands[0].Args)
 	}
@@ -250,7 +250,7 @@ func (q *multiQueue) appendSlowlogArgs(to words.Packed) words.Packed {
 }
 
 // spaced returns words with spaces between them.
-func joinArgs(args words.Packed) []byte {
+func joinArgs(args argbuf.Packed) []byte {
 	text := make([]byte, 0, len(args))
 	for arg := []byte(nil); len(args) > 0; {
 		arg, args = args.Next()

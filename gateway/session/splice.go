@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // A transaction has its keys locked, so its commands must not wait for other nodes. Those that
@@ -38,7 +38,7 @@ func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	}
 	for i := range queue {
 		if q := &queue[i]; q.Cmd.Route == command.RouteLocal && s.Server.isClusterWide(q.Cmd, q.Args) {
-			later = append(later, postponed{i, LocalCall{Cmd: q.Cmd, Args: words.Clone(q.Args), DB: &s.DB}})
+			later = append(later, postponed{i, LocalCall{Cmd: q.Cmd, Args: argbuf.Clone(q.Args), DB: &s.DB}})
 		}
 	}
 	t.postponing = len(later) > 0

@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/gateway/conn"
+	"github.com/troupedb/troupe/gateway/commands"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
@@ -67,9 +67,9 @@ func stumblingSaga(t *testing.T) {
 			{Access: command.RO, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
 		}, Route: command.RouteSaga,
 	}
-	before := conn.Programs
-	t.Cleanup(func() { conn.Programs = before })
-	conn.Programs = append(slices.Clone(before), saga.Command{Spec: &row, Run: func(t *saga.Tx) {
+	before := commands.Programs
+	t.Cleanup(func() { commands.Programs = before })
+	commands.Programs = append(slices.Clone(before), saga.Command{Spec: &row, Run: func(t *saga.Tx) {
 		t.Out.Array(7)
 		panic("stumbled")
 	}})

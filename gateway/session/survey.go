@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/figures"
+	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -22,12 +22,12 @@ const (
 // Surveyor makes surveys. Its zero value has made none.
 type Surveyor struct {
 	mu      sync.Mutex
-	last    figures.Survey
+	last    stats.Survey
 	running bool
 }
 
 // Survey returns the last one, or how far the first is, and begins another if that is old. It does not wait.
-func (s *Surveyor) Survey(srv *Server) figures.Survey {
+func (s *Surveyor) Survey(srv *Server) stats.Survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.running && time.Now().UnixMilli()-s.last.At > surveyMaxAge.Milliseconds() {
@@ -38,7 +38,7 @@ func (s *Surveyor) Survey(srv *Server) figures.Survey {
 }
 
 // Largest returns the largest key, if a survey has ended lately. It begins none.
-func (s *Surveyor) Largest() (k figures.KeySize) {
+func (s *Surveyor) Largest() (k stats.KeySize) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.last.Largest) > 0 && time.Since(time.UnixMilli(s.last.At)) < largestKeyTTL {
@@ -49,8 +49,8 @@ func (s *Surveyor) Largest() (k figures.KeySize) {
 
 // surveyed is what a walk has found so far.
 type surveyResult struct {
-	names   figures.Patterns
-	largest figures.LargestKeys
+	names   stats.Patterns
+	largest stats.LargestKeys
 }
 
 // walk looks at all keys once. A shard that leaves meanwhile is counted as far as it was seen.

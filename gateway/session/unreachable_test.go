@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 )
 
 // Clients pipeline WATCH, so after a WATCH that has failed the next EXEC must fail too.
@@ -23,7 +23,7 @@ func TestFailedWatchFailsExec(t *testing.T) {
 		c.expect("MULTI", "+OK", "SET "+local+" x", "+QUEUED")
 		expectPrefix(want, "EXEC")
 	}
-	tr.setState(1, directory.Down, 0)
+	tr.setState(1, topology.Down, 0)
 
 	expectPrefix("-CLUSTERDOWN", "WATCH", local, remote)
 	c.expect("WATCH "+local, "+OK")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/access"
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/reply"
@@ -71,8 +71,8 @@ func (s *Session) Login(r *LocalCall, name, password string) reply.Error {
 
 // OpenAs opens connections that are logged in as a user from the start. They are for what the node itself sends on behalf
 // of somebody at remote, "ip:port".
-func (p *Port) OpenerAs(user *acl.User, remote string) netloop.Opener {
-	return func(c *netloop.Conn, w any) netloop.Session {
+func (p *Port) OpenerAs(user *acl.User, remote string) eventloop.Opener {
+	return func(c *eventloop.Conn, w any) eventloop.Session {
 		c.Remote = remote
 		return p.open(c, w, true, user)
 	}

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/netloop"
+	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/gateway/session"
 )
 
@@ -27,7 +27,7 @@ func TestMayYield(t *testing.T) {
 	srv := newClient(t).server
 	srv.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 10, MaxBulk: 1 << 20, MaxQuery: 1 << 20})
 	o := &overhearing{Server: srv}
-	driver, err := netloop.New(netloop.Options{Loops: 1}, o, func() int { return 0 })
+	driver, err := eventloop.New(eventloop.Options{Loops: 1}, o, func() int { return 0 })
 	if err != nil {
 		t.Fatal(err)
 	}

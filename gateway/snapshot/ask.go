@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
@@ -39,7 +39,7 @@ const maxChunk = 1 << 20
 var errMalformed = errors.New("malformed message about a snapshot")
 
 // hear answers a question of another node. It is called on an event loop.
-func (x *Service) handlePeerMessage(_ directory.MemberNumber, content []byte, respond func([]byte)) error {
+func (x *Service) handlePeerMessage(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
 	if respond == nil || len(content) != 1+nameLength {
 		return errMalformed
 	}
@@ -73,8 +73,8 @@ func (x *Service) handleRequest(req request, name string) []byte {
 type Sources struct {
 	x     *Service
 	name  string
-	topo  *directory.Topology // when they began
-	nodes []directory.MemberNumber
+	topo  *topology.Topology // when they began
+	nodes []topology.MemberNumber
 }
 
 // ask asks all sources at the same time, and returns their answers.
@@ -92,7 +92,7 @@ func (s *Sources) requestAll(ctx context.Context, req request) ([][]byte, error)
 	return responses, cmp.Or(context.Cause(ctx), s.checkUnmoved(), cmp.Or(errs...))
 }
 
-func (s *Sources) requestOne(ctx context.Context, node directory.MemberNumber, req request) (response []byte, err error) {
+func (s *Sources) requestOne(ctx context.Context, node topology.MemberNumber, req request) (response []byte, err error) {
 	for ; ; req = reqMore {
 		var chunk []byte
 		if node == s.topo.Self {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/gateway/dump"
 	"github.com/troupedb/troupe/gateway/session"
@@ -106,8 +106,8 @@ func (x *Service) attempt(ctx context.Context, begin request) (*Snapshot, *Sourc
 	d := x.srv.Env.Topology.Load()
 	s := &Sources{x: x, name: newName(), topo: d, nodes: append(x.srv.Peers(), d.Self)}
 	if begin == reqSnapshot { // A node without shards only contributes published messages, and only to the feeds.
-		s.nodes = slices.DeleteFunc(s.nodes, func(n directory.MemberNumber) bool {
-			owns := func(a directory.Assignment) bool { return a.Primary == n }
+		s.nodes = slices.DeleteFunc(s.nodes, func(n topology.MemberNumber) bool {
+			owns := func(a topology.Assignment) bool { return a.Primary == n }
 			return n != d.Self && !slices.ContainsFunc(d.Assignments, owns)
 		})
 	}

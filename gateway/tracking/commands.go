@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
@@ -119,7 +119,7 @@ func clientTracking(s *session.Session, r *session.LocalCall) {
 		return
 	}
 	if to := mode.Redirect; to != 0 && r.Tx == nil && nodeOf(to) != s.Server.Env.Topology.Load().Self {
-		r.QueryNodes(s, slices.DeleteFunc(s.Server.Peers(), func(n directory.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
+		r.QueryNodes(s, slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
 			func(r *session.LocalCall, a session.PeerReplies) {
 				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
 					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive + ": its clients are not known"))

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
@@ -46,14 +46,14 @@ type redirectedKeys struct {
 	keys []string // nil: all
 }
 
-func nodeOf(client uint64) directory.MemberNumber { return session.NodeOfClient(int64(client)) }
+func nodeOf(client uint64) topology.MemberNumber { return session.NodeOfClient(int64(client)) }
 
 func appendString[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
 // appendChange appends a change with those of its readers that are connected to a node, n in number.
-func appendChange(b []byte, c *engine.Invalidation, broadcast bool, to directory.MemberNumber, n int) []byte {
+func appendChange(b []byte, c *engine.Invalidation, broadcast bool, to topology.MemberNumber, n int) []byte {
 	kind := recordChange
 	if broadcast {
 		kind = recordBroadcastChange

@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/peer"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -14,7 +14,7 @@ const maxPendingBytes = 4 << 20
 
 // node is another node: what it is to be told, and what it has told.
 type peerState struct {
-	number      directory.MemberNumber
+	number      topology.MemberNumber
 	incarnation uint64 // of its process
 
 	mu             sync.Mutex
@@ -29,18 +29,18 @@ type peerState struct {
 }
 
 // Follow makes the tracker follow a newer directory. Calls must not overlap.
-func (t *Tracker) ApplyTopology(d *directory.Topology) {
+func (t *Tracker) ApplyTopology(d *topology.Topology) {
 	removed := false
 	t.mu.Lock()
 	for number, n := range t.peers {
-		if m := d.Member(number); m == nil || m.State == directory.Down || m.Incarnation != n.incarnation {
+		if m := d.Member(number); m == nil || m.State == topology.Down || m.Incarnation != n.incarnation {
 			delete(t.peers, number)
 			removed = true
 		}
 	}
 	for i := range d.Members {
 		m := &d.Members[i]
-		if m.Number != d.Self && m.State != directory.Down && t.peers[m.Number] == nil && !d.LacksCommand(m.Number, TrackingSpec.Number) {
+		if m.Number != d.Self && m.State != topology.Down && t.peers[m.Number] == nil && !d.LacksCommand(m.Number, TrackingSpec.Number) {
 			t.peers[m.Number] = &peerState{number: m.Number, incarnation: m.Incarnation, missedPrefixes: t.version > 0}
 		}
 	}
@@ -211,7 +211,7 @@ func (m *message) deliver(t *Tracker) {
 }
 
 // receive takes what another node tells.
-func (t *Tracker) receive(from directory.MemberNumber, content []byte, respond func([]byte)) error {
+func (t *Tracker) receive(from topology.MemberNumber, content []byte, respond func([]byte)) error {
 	var in message
 	if err := in.parse(content); err != nil {
 		return errMalformed

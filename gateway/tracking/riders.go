@@ -1,21 +1,21 @@
 package tracking
 
 import (
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
 // Riders lets what another node is to be told ride with the replies to it. It implements peer.Riders.
 type Piggybacker struct{ Tracker *Tracker }
 
-func (r Piggybacker) peer(number directory.MemberNumber) *peerState {
+func (r Piggybacker) peer(number topology.MemberNumber) *peerState {
 	r.Tracker.mu.RLock()
 	defer r.Tracker.mu.RUnlock()
 	return r.Tracker.peers[number]
 }
 
 // Board implements peer.Riders.
-func (r Piggybacker) Begin(to directory.MemberNumber) bool {
+func (r Piggybacker) Begin(to topology.MemberNumber) bool {
 	if r.Tracker.Keys.Load() == 0 && !r.Tracker.Broadcast.Load() {
 		return false
 	}
@@ -24,7 +24,7 @@ func (r Piggybacker) Begin(to directory.MemberNumber) bool {
 }
 
 // Take implements peer.Riders.
-func (r Piggybacker) Next(to directory.MemberNumber) (topic peer.Topic, records []byte) {
+func (r Piggybacker) Next(to topology.MemberNumber) (topic peer.Topic, records []byte) {
 	if n := r.peer(to); n != nil {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -36,7 +36,7 @@ func (r Piggybacker) Next(to directory.MemberNumber) (topic peer.Topic, records 
 }
 
 // Alight implements peer.Riders: what has not ridden goes by itself.
-func (r Piggybacker) End(to directory.MemberNumber) {
+func (r Piggybacker) End(to topology.MemberNumber) {
 	r.Tracker.serving[to].Add(-1)
 	if n := r.peer(to); n != nil {
 		n.mu.Lock()
@@ -49,7 +49,7 @@ func (r Piggybacker) End(to directory.MemberNumber) {
 }
 
 // Dropped implements peer.Riders.
-func (r Piggybacker) OutboundLost(to directory.MemberNumber) {
+func (r Piggybacker) OutboundLost(to topology.MemberNumber) {
 	if n := r.peer(to); n != nil {
 		n.mu.Lock()
 		n.lost = true
@@ -59,4 +59,4 @@ func (r Piggybacker) OutboundLost(to directory.MemberNumber) {
 }
 
 // Missed implements peer.Riders.
-func (r Piggybacker) InboundLost(directory.MemberNumber) { r.Tracker.invalidateAllLocal(false) }
+func (r Piggybacker) InboundLost(topology.MemberNumber) { r.Tracker.invalidateAllLocal(false) }

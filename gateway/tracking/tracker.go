@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/engine"
 )
@@ -21,22 +21,22 @@ type Tracker struct {
 	mu               sync.RWMutex
 	clients          map[*session.Session]*session.Tracking
 	byID             map[uint64]*session.Session
-	broadcastClients []*session.Session                    // those that are told of all keys with a prefix
-	peers            map[directory.MemberNumber]*peerState // the others
-	version          uint64                                // grows with the prefixes of wide
+	broadcastClients []*session.Session                   // those that are told of all keys with a prefix
+	peers            map[topology.MemberNumber]*peerState // the others
+	version          uint64                               // grows with the prefixes of wide
 	waits            []*prefixWait
 
 	batches
 
 	// boarded counts the streams of each node that are served just now: what that is to be told waits for their replies.
-	serving [directory.MaxMembers + 1]atomic.Int32
+	serving [topology.MaxMembers + 1]atomic.Int32
 }
 
 // New returns a tracker without clients. Attach joins it to its node.
 func New() *Tracker {
 	t := &Tracker{
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
-		peers: map[directory.MemberNumber]*peerState{},
+		peers: map[topology.MemberNumber]*peerState{},
 	}
 	t.Invalidate, t.flush = t.onChanges, t.notifyClients
 	return t

@@ -3,7 +3,7 @@ package engine
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
@@ -40,15 +40,15 @@ type scratch struct {
 // changed, until it commits or aborts.
 type branch struct {
 	saga          SagaID
-	attempt       uint64                  // 0: it was made by a lock handed over, and has no task yet
-	inheritedFrom directory.IncarnationID // see changelog.Saga
-	waitingTask   *Task                   // that waits for locks, nil: none does
-	startTime     int64                   // when its first task ran: no key ends for it later
-	offer         *SagaResponse           // of a lock handed to a waiter of another node, until it has a task
-	inDoubt       bool                    // see beginDoubt
-	readOnly      bool                    // all of its tasks only read
-	lastNotified  int64                   // when the coordinator was last told that it waits, or of the offer
-	next          *branch                 // among the spare ones
+	attempt       uint64                 // 0: it was made by a lock handed over, and has no task yet
+	inheritedFrom topology.IncarnationID // see changelog.Saga
+	waitingTask   *Task                  // that waits for locks, nil: none does
+	startTime     int64                  // when its first task ran: no key ends for it later
+	offer         *SagaResponse          // of a lock handed to a waiter of another node, until it has a task
+	inDoubt       bool                   // see beginDoubt
+	readOnly      bool                   // all of its tasks only read
+	lastNotified  int64                  // when the coordinator was last told that it waits, or of the offer
+	next          *branch                // among the spare ones
 	logged        changelog.Branch
 	journal       keyspace.Journal
 

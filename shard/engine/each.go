@@ -4,10 +4,10 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/slot"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // A step can run a command that only reads on each of many keys. Its reply is the number of keys,
@@ -23,7 +23,7 @@ const (
 
 // StepEach is Step for each of the keys names, as argument r.Key, until the reply has maxEachReply
 // bytes. It ignores r.Slot.
-func (e *Engine) StepEach(r *Request, names words.Packed, j *keyspace.Journal) {
+func (e *Engine) StepEach(r *Request, names argbuf.Packed, j *keyspace.Journal) {
 	from, n := len(r.Out.Buf), uint32(0)
 	r.Out.Buf = slices.Grow(r.Out.Buf, EachHeaderSize+min(len(names), maxEachReply)) // values are about as long as names
 	r.Out.Buf = append(r.Out.Buf, make([]byte, EachHeaderSize)...)
@@ -48,7 +48,7 @@ func (e *Engine) StepEach(r *Request, names words.Packed, j *keyspace.Journal) {
 func EachCount(out []byte) int { return int(binary.LittleEndian.Uint32(out)) }
 
 // fetchNames prefetches for the first MaxPrefetch names, and finds their slots.
-func (e *Engine) prefetchNames(db int, names words.Packed) {
+func (e *Engine) prefetchNames(db int, names argbuf.Packed) {
 	for i := 0; i < keyspace.MaxPrefetch && len(names) > 0; i++ {
 		var name []byte
 		name, names = names.Next()
@@ -59,7 +59,7 @@ func (e *Engine) prefetchNames(db int, names words.Packed) {
 }
 
 // LockedAny tells whether one of the keys names stops a command that only reads.
-func (e *Engine) MustWaitForAny(db int, names words.Packed, now int64) bool {
+func (e *Engine) MustWaitForAny(db int, names argbuf.Packed, now int64) bool {
 	for name := []byte(nil); len(names) > 0 && e.locks.Len() > 0; {
 		if name, names = names.Next(); e.MustWait(db, name, now, true) {
 			return true

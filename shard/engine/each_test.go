@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/shard"
+	packed "github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/reply"
-	packed "github.com/troupedb/troupe/shard/words"
 )
 
 // TestStepEach: one step reads many keys, as far as a reply should be large.

@@ -3,7 +3,7 @@ package engine
 import (
 	"fmt"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 )
@@ -12,7 +12,7 @@ import (
 type Prepared struct {
 	Saga          SagaID
 	Attempt       uint64
-	InheritedFrom directory.IncarnationID // see changelog.Saga
+	InheritedFrom topology.IncarnationID // see changelog.Saga
 	Locks         []locks.Key
 	// Operations are its changes, see keyspace.Import. The shard's data has none of them.
 	Operations []byte

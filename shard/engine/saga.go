@@ -3,10 +3,10 @@ package engine
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/locks"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // SagaID is the identity of a saga and its age: the smaller, the older. It is
@@ -39,13 +39,13 @@ type SagaRequest struct {
 	Limits LimitClass
 	// Prepare, if not empty, asks the participant to prepare: after the round it must neither commit
 	// nor abort before it knows the decision. It has the processes of all participants.
-	Participants []directory.IncarnationID
+	Participants []topology.IncarnationID
 
 	EndOptions
 	// From, of OrderAsk, OrderYes and OrderNo, is the participant that asks or answers.
-	From directory.IncarnationID
+	From topology.IncarnationID
 	// To is the process for which the participant has promised, if its node has taken it over; 0: the node's own.
-	To directory.IncarnationID
+	To topology.IncarnationID
 }
 
 // Ending tells how an OrderCommit or OrderAbort ends a saga.
@@ -109,7 +109,7 @@ type SagaStep struct {
 	Key  int // position of the key in Args, 0: the whole shard
 	Args [][]byte
 	// Each, if not nil, has the keys on which Cmd runs, see StepEach.
-	Each words.Packed
+	Each argbuf.Packed
 	// Wait, if not nil, is added to the key's queue, at Position if that is not 0, and Cmd does not
 	// run. The gateway has the same Waiter.
 	Wait     *Waiter
@@ -148,7 +148,7 @@ func (w *Work) clone() Work {
 	clone := *w
 	clone.Locks, clone.Steps = slices.Clone(w.Locks), slices.Clone(w.Steps)
 	for i := range clone.Steps {
-		clone.Steps[i].Args, clone.Steps[i].Each = words.Clone(clone.Steps[i].Args), slices.Clone(clone.Steps[i].Each)
+		clone.Steps[i].Args, clone.Steps[i].Each = argbuf.Clone(clone.Steps[i].Args), slices.Clone(clone.Steps[i].Each)
 	}
 	return clone
 }
@@ -158,7 +158,7 @@ type SagaResponse struct {
 	Kind    ResponseKind
 	Saga    SagaID
 	Attempt uint64
-	From    directory.IncarnationID // the participant's
+	From    topology.IncarnationID // the participant's
 
 	// Kept, of AnswerCommitted: the participant remembers the outcome until it is told that the saga has ended everywhere.
 	OutcomeRetained bool

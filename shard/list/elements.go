@@ -1,10 +1,10 @@
 package list
 
 import (
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/words"
 )
 
 // WriteElements appends at most n elements from place at on, which are there, until they
@@ -43,7 +43,7 @@ var extendSpec = command.Spec{
 }
 
 func store(c *engine.Ctx) {
-	r, elements := c.Find(), words.Packed(c.Args[2])
+	r, elements := c.Find(), argbuf.Packed(c.Args[2])
 	if r != 0 {
 		c.KS.Remove(&c.Key, r)
 	}
@@ -60,7 +60,7 @@ func store(c *engine.Ctx) {
 // extend adds to a list that the same saga has stored, so that nobody has seen it.
 func extend(c *engine.Ctx) {
 	if l, _, ok := find(c); ok {
-		l.Push(c.Cfg, right, words.Packed(c.Args[2]).Args()...)
+		l.Push(c.Cfg, right, argbuf.Packed(c.Args[2]).Args()...)
 		c.Changed(0, "")
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 const (
@@ -104,7 +104,7 @@ func (s *Store) checkpoint(ctx context.Context, h *shard.Handle, commandCount fu
 func tempName(shard int) string { return fmt.Sprintf("%04d%s", shard, tempSuffix) }
 
 // publish makes checkpoints replace those before, and returns their names.
-func publish(fs disk.FS, checkpoints ...checkpointMeta) (names []string, err error) {
+func publish(fs vfs.FS, checkpoints ...checkpointMeta) (names []string, err error) {
 	for _, a := range checkpoints {
 		names = append(names, checkpointName(a.Shard, a.Position))
 		if err := fs.Rename(tempName(a.Shard), names[len(names)-1]); err != nil {
@@ -127,7 +127,7 @@ func (s *Store) syncTo(position uint64) error {
 
 // checkpointFile is a checkpoint that is being written.
 type checkpointFile struct {
-	disk.File
+	vfs.File
 	frames uint64
 	flag   uint64 // the second number of frames: 0, or repaired
 	size   int64

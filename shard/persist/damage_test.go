@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // written returns a node that has worked and made checkpoints.
 func written(t *testing.T, seed uint64) *node {
-	n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 2)), fs: disk.NewMemory()}
+	n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 2)), fs: vfs.NewMemory()}
 	n.start()
 	for range 2 {
 		for range 200 {
@@ -121,7 +121,7 @@ func TestFullDisk(t *testing.T) {
 
 // TestNoRoomAhead: writes are refused before the disk is full.
 func TestNoRoomAhead(t *testing.T) {
-	n := &node{t: t, rand: rand.New(rand.NewPCG(1, 2)), fs: disk.NewMemory()}
+	n := &node{t: t, rand: rand.New(rand.NewPCG(1, 2)), fs: vfs.NewMemory()}
 	n.fs.SetFail(func(op, _ string) error {
 		if op == "reserve" {
 			return syscall.ENOSPC
@@ -145,7 +145,7 @@ func TestFailedSync(t *testing.T) {
 }
 
 // dropEnd makes the last bytes of the log zeros.
-func dropEnd(fs *disk.Memory) {
+func dropEnd(fs *vfs.Memory) {
 	names, _ := fs.List()
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") })
 	b, _ := fs.ReadFile(names[len(names)-1])

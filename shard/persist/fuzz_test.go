@@ -8,9 +8,9 @@ import (
 
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // FuzzOpen gives Open and Repair files whose frames are whole, and have anything in them.
@@ -33,7 +33,7 @@ func FuzzOpen(f *testing.F) {
 		f.Add(r, a.encode(), r)
 	}
 	f.Fuzz(func(t *testing.T, records, head, ops []byte) {
-		fs := disk.NewMemory()
+		fs := vfs.NewMemory()
 		fs.SetFile(segment{}.name(), appendFrame([]byte(logMagic), uint64(len(records))+1, 0, records))
 		b := []byte(checkpointMagic)
 		for i, body := range [][]byte{head, ops, nil, head} {

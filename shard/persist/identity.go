@@ -5,14 +5,14 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // identityName is the file with the random number of a directory, by which an empty one is told from one with data.
 const identityName = "identity"
 
 // identify returns the number of the directory, or gives it one.
-func loadOrCreateID(fs disk.FS, names []string) (uint64, error) {
+func loadOrCreateID(fs vfs.FS, names []string) (uint64, error) {
 	if slices.Contains(names, identityName) {
 		b, err := fs.ReadFile(identityName)
 		if err != nil || len(b) == 8 {

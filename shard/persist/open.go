@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Restored is what was on the disk.
@@ -65,7 +65,7 @@ func Open(o Options) (*Store, *Restored, error) {
 }
 
 // syncLeft makes a file durable that an earlier process has written. That may have ended before it synced, and what comes next builds on it.
-func syncExisting(fs disk.FS, name string) error {
+func syncExisting(fs vfs.FS, name string) error {
 	f, err := fs.Append(name)
 	if err != nil {
 		return err

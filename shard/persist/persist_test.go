@@ -11,12 +11,12 @@ import (
 
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/nodetest"
 	"github.com/troupedb/troupe/shard/persist"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 const shards = 3
@@ -28,7 +28,7 @@ var seeds = flag.Uint64("seeds", 12, "how many histories TestRestarts tries")
 type node struct {
 	t     *testing.T
 	rand  *rand.Rand
-	fs    *disk.Memory
+	fs    *vfs.Memory
 	store *persist.Store
 	*nodetest.Node
 	epoch uint64
@@ -42,7 +42,7 @@ type records struct {
 	data []byte
 }
 
-func (n *node) options(fs disk.FS) persist.Options {
+func (n *node) options(fs vfs.FS) persist.Options {
 	return persist.Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler), Policy: persist.Always, SegmentSize: 20_000}
 }
 
@@ -181,7 +181,7 @@ func (n *node) checkpoint() {
 // nothing else.
 func TestRestarts(t *testing.T) {
 	for seed := range *seeds {
-		n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 1)), fs: disk.NewMemory()}
+		n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 1)), fs: vfs.NewMemory()}
 		n.start()
 		for range 5 {
 			for range 1 + n.rand.IntN(4) {

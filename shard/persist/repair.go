@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // damagedSuffix is added to the name of a damaged file that Repair has replaced.
@@ -28,7 +28,7 @@ type Damage struct {
 // Repair makes a directory readable again. A log is cut where it is damaged, and a checkpoint loses the frames that do
 // not read. Damaged files stay there under another name. With look it changes nothing, and only tells what it would do.
 // No process may use the directory.
-func Repair(fs disk.FS, dryRun bool) ([]Damage, error) {
+func Repair(fs vfs.FS, dryRun bool) ([]Damage, error) {
 	r := &repair{fs: fs, dryRun: dryRun}
 	names, err := fs.List()
 	if err != nil {
@@ -54,7 +54,7 @@ func Repair(fs disk.FS, dryRun bool) ([]Damage, error) {
 }
 
 type repair struct {
-	fs     disk.FS
+	fs     vfs.FS
 	dryRun bool
 	found  []Damage
 	// furthest is the highest position of a checkpoint. The log must go on from there.

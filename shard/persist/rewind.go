@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Rewind cuts off the log in a directory at a position at which a frame ends. No Store may be open. A crash meanwhile does no
 // harm if Rewind is called again. The next records have positions after end, which is how far the log was.
-func Truncate(fs disk.FS, position, end uint64) error {
+func Truncate(fs vfs.FS, position, end uint64) error {
 	names, err := fs.List()
 	if err != nil {
 		return err

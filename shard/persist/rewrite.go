@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // After a sync has failed the system may never write what that was to write, but mostly still has it in its cache. So the store reads
@@ -39,7 +39,7 @@ func (s *Store) rewriteSegments() error {
 	return s.o.FS.SyncDir()
 }
 
-func rewriteSegment(fs disk.FS, g segment) error {
+func rewriteSegment(fs vfs.FS, g segment) error {
 	b, err := fs.ReadFile(g.name())
 	if err != nil {
 		return errors.Join(ErrCorrupt, err)

@@ -7,21 +7,21 @@ import (
 	"io"
 	"sync"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Spool keeps pieces of bytes in a directory, in their order, in numbered files. Frames have their number in the file in the place
 // of a position, and an empty one ends each file but the last. Any goroutine may use a Spool.
 type Spool struct {
-	fs      disk.FS
+	fs      vfs.FS
 	syncing sync.Mutex // held while files are synced or closed
 
 	mu              sync.Mutex
-	first, last     int         // numbers of the files
-	files           []disk.File // that may not be durable; the last one is being written
-	dirSynced       bool        // their names are durable
-	frames, durable uint64      // of the last file
-	size            int64       // of that
+	first, last     int        // numbers of the files
+	files           []vfs.File // that may not be durable; the last one is being written
+	dirSynced       bool       // their names are durable
+	frames, durable uint64     // of the last file
+	size            int64      // of that
 	buf             []byte
 	err             error // of the first write that has failed
 }
@@ -32,7 +32,7 @@ var errSpoolClosed = errors.New("the files are closed")
 
 // OpenSpool calls each with the pieces that a directory has, which are its to keep, and goes on behind them. It cuts off what a
 // crash has left unfinished; other damage is ErrCorrupt.
-func OpenSpool(fs disk.FS, each func(piece []byte) error) (*Spool, error) {
+func OpenSpool(fs vfs.FS, each func(piece []byte) error) (*Spool, error) {
 	names, err := fs.List()
 	s, continues := &Spool{fs: fs}, true
 	for _, name := range names {
@@ -61,7 +61,7 @@ func OpenSpool(fs disk.FS, each func(piece []byte) error) (*Spool, error) {
 		return nil, err
 	}
 	f, err := fs.Append(name)
-	s.files = []disk.File{f}
+	s.files = []vfs.File{f}
 	return s, err
 }
 

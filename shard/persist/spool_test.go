@@ -6,14 +6,14 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // TestSpool: after a loss of power a spool has its pieces without a gap, up to the last sync at least.
 func TestSpool(t *testing.T) {
 	for seed := range 10 * *seeds {
-		r, fs := rand.New(rand.NewPCG(seed, 1)), disk.NewMemory()
+		r, fs := rand.New(rand.NewPCG(seed, 1)), vfs.NewMemory()
 		last, durable := 0, 0
 		for range 5 {
 			last = 0
@@ -46,8 +46,8 @@ func TestSpool(t *testing.T) {
 
 // TestSpoolAfterKill: a sync also covers the files that a killed process has left.
 func TestSpoolAfterKill(t *testing.T) {
-	fs, pieces := disk.NewMemory(), 0
-	open := func(fs disk.FS) *persist.Spool {
+	fs, pieces := vfs.NewMemory(), 0
+	open := func(fs vfs.FS) *persist.Spool {
 		pieces = 0
 		s, err := persist.OpenSpool(fs, func([]byte) error { pieces++; return nil })
 		if err != nil {

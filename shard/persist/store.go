@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/disk"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Policy tells when the log is made durable, as Redis's appendfsync does.
@@ -41,7 +41,7 @@ const (
 
 // Options of a Store.
 type Options struct {
-	FS disk.FS
+	FS vfs.FS
 	// Log is the log that the store writes. It must not have been used.
 	Log    *changelog.Log
 	Makers *keyspace.Makers
@@ -79,7 +79,7 @@ type Store struct {
 
 	mu       sync.Mutex
 	segments []segment // the last one is being written
-	file     disk.File
+	file     vfs.File
 	reserved int64  // up to which size of the last segment there is room
 	end      uint64 // position up to which the log was written
 	buf      []byte
@@ -122,7 +122,7 @@ func start(o Options, segments []segment, end uint64) (*Store, error) {
 
 // Renew goes on in another directory, which is empty, and closes the files of the last one. The node must not have had
 // a shard yet. It returns the directory's number, see Restored.ID.
-func (s *Store) SwitchDirectory(fs disk.FS) (id uint64, err error) {
+func (s *Store) SwitchDirectory(fs vfs.FS) (id uint64, err error) {
 	if id, err = loadOrCreateID(fs, nil); err != nil {
 		return 0, err
 	}

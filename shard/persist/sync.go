@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // syncEvery is how often EverySecond makes the log durable.
@@ -23,7 +23,7 @@ type syncer struct {
 	driver       Driver        // nil: it has its goroutine
 
 	mu               sync.Mutex
-	retired          []disk.File // earlier segments that are not durable yet
+	retired          []vfs.File // earlier segments that are not durable yet
 	state            syncState
 	durableAtFailure uint64      // up to where the log was durable when it was trusted last
 	abort            func()      // ends the checkpoint that is being made, may be nil
@@ -94,7 +94,7 @@ func (y *syncer) stop(s *Store) {
 }
 
 // retire takes over a segment that was written to its end.
-func (y *syncer) retire(f disk.File) {
+func (y *syncer) retire(f vfs.File) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.retired = append(y.retired, f)
@@ -130,7 +130,7 @@ func (s *Store) maintain(due bool) {
 }
 
 // take returns the retired segments, which give brings back if they are not durable after all.
-func (y *syncer) takeRetired() (retired []disk.File, state syncState) {
+func (y *syncer) takeRetired() (retired []vfs.File, state syncState) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	if y.state != stateFailed {
@@ -139,7 +139,7 @@ func (y *syncer) takeRetired() (retired []disk.File, state syncState) {
 	return retired, y.state
 }
 
-func (y *syncer) restoreRetired(retired []disk.File) {
+func (y *syncer) restoreRetired(retired []vfs.File) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.retired = append(retired, y.retired...)
@@ -179,7 +179,7 @@ func (s *Store) Sync() error {
 }
 
 // syncFiles syncs the retired segments and the present one.
-func (s *Store) syncFiles(retired []disk.File, file disk.File) error {
+func (s *Store) syncFiles(retired []vfs.File, file vfs.File) error {
 	for _, f := range append(slices.Clone(retired), file) {
 		if err := f.Sync(); err != nil {
 			s.syncer.setState(stateFailed)

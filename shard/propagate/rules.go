@@ -3,12 +3,12 @@ package propagate
 import (
 	"slices"
 
+	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/set"
 	"github.com/troupedb/troupe/shard/stream"
-	"github.com/troupedb/troupe/shard/words"
 	"github.com/troupedb/troupe/shard/zset"
 )
 
@@ -49,7 +49,7 @@ var rules = map[string]rule{
 	"~lrotate":   {emit: func(c *call) { c.emit("LMOVE", c.args[1:4]...) }},
 
 	// These build a large value in many steps. To send it whole after each would take quadratic time.
-	"~lextend": {emit: func(c *call) { c.emit("RPUSH", words.Packed(c.args[2]).Args()...) }},
+	"~lextend": {emit: func(c *call) { c.emit("RPUSH", argbuf.Packed(c.args[2]).Args()...) }},
 	"~sextend": {emit: extendSet},
 	"~zextend": {emit: extendSortedSet},
 	"~fill":    {emit: afterFill, always: true},

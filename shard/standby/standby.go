@@ -6,7 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/replay"
@@ -175,9 +175,9 @@ func (s *Standby) ReadableKeyspace(n int, epoch uint64) *keyspace.Keyspace {
 func (s *Standby) Epochs() map[int]uint64 { return s.replay.Epochs() }
 
 // Kept tells which data of a shard Take would return.
-func (s *Standby) Retained(n int) directory.StoredShard {
+func (s *Standby) Retained(n int) topology.StoredShard {
 	info := s.replay.Peek(n)
-	return directory.StoredShard{Shard: n, Epoch: info.Epoch, MoveID: info.Move}
+	return topology.StoredShard{Shard: n, Epoch: info.Epoch, MoveID: info.Move}
 }
 
 // Hand returns the copy of a shard, and goes on without it. KS is nil if it is not there.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
@@ -111,7 +111,7 @@ func TestStandby(t *testing.T) {
 		standby.SendExpireOutcomes(log.Last(), l)
 		work(50)
 		n.DecideAll(false)
-		for at := range directory.SlotCount / 16 {
+		for at := range topology.SlotCount / 16 {
 			standby.SendDigest(n.Shards[at%3], 16*at+int(seed%16), log, l)
 		}
 		work(50)

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 var seeds = flag.Int("seeds", 400, "how many seeds to run")
@@ -108,7 +108,7 @@ func TestCrashes(t *testing.T) {
 	later, cut, rotated := 0, int64(0), 0
 	for seed := range uint64(*seeds) {
 		m := &model{rand.New(rand.NewPCG(seed, 1)), []map[uint64]State{{}}}
-		fs := disk.NewMemory()
+		fs := vfs.NewMemory()
 		for range 6 {
 			steps := m.rnd.IntN(150)
 			fs.Fail = func(string, string) error {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 // Options of a log; the zero value has the defaults.
@@ -19,7 +19,7 @@ type Options struct {
 // Log is a node's log. Its methods may be called from any goroutine, but there may be only one Save at a
 // time for a group.
 type Log struct {
-	fs          disk.FS
+	fs          vfs.FS
 	segmentSize int64
 
 	mu        sync.Mutex
@@ -42,7 +42,7 @@ type Log struct {
 	synced    uint64 // how many of these are durable
 	truncated int64
 
-	file disk.File // of the segment that was written last; used by the flush under way
+	file vfs.File // of the segment that was written last; used by the flush under way
 }
 
 // chunk has the buffered records for one segment; fresh: the segment begins with it.

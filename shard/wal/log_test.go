@@ -11,10 +11,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
-func open(t testing.TB, fs disk.FS, segment int64) *Log {
+func open(t testing.TB, fs vfs.FS, segment int64) *Log {
 	t.Helper()
 	l, err := Open(fs, Options{SegmentSize: segment})
 	if err != nil {
@@ -62,7 +62,7 @@ func same(a, b *State) bool {
 		})
 }
 
-func segments(t testing.TB, fs disk.FS) []string {
+func segments(t testing.TB, fs vfs.FS) []string {
 	t.Helper()
 	names, err := fs.List()
 	if err != nil {
@@ -72,12 +72,12 @@ func segments(t testing.TB, fs disk.FS) []string {
 }
 
 func TestGroupsAreKeptApart(t *testing.T) {
-	dir, err := disk.OpenOS(t.TempDir() + "/wal")
+	dir, err := vfs.OpenOS(t.TempDir() + "/wal")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer dir.Close()
-	for name, fs := range map[string]disk.FS{"memory": disk.NewMemory(), "os": dir} {
+	for name, fs := range map[string]vfs.FS{"memory": vfs.NewMemory(), "os": dir} {
 		t.Run(name, func(t *testing.T) {
 			l := open(t, fs, 0)
 			want(t, load(t, l, 7), State{})
@@ -107,7 +107,7 @@ func TestGroupsAreKeptApart(t *testing.T) {
 }
 
 func TestSnapshotsAndCompaction(t *testing.T) {
-	fs := disk.NewMemory()
+	fs := vfs.NewMemory()
 	l := open(t, fs, 512)
 	for i := uint64(1); i <= 100; i++ {
 		save(t, l, 1, Update{Entries: entries(1, i, i), HardState: HardState{1, 1, i - 1}, Sync: true})
@@ -150,7 +150,7 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	l := open(t, disk.NewMemory(), 0)
+	l := open(t, vfs.NewMemory(), 0)
 	save(t, l, 1, Update{Entries: entries(1, 1, 5), Sync: true})
 	save(t, l, 1, Update{First: 3, Snapshot: &Snapshot{Index: 2}, Sync: true})
 	for name, c := range map[string]struct {
@@ -178,7 +178,7 @@ func TestRefusals(t *testing.T) {
 // entries so far do not reach.
 func TestLargeUpdate(t *testing.T) {
 	const segment = 16 << 20 // All entries must fit into the segment that the test truncates.
-	fs := disk.NewMemory()
+	fs := vfs.NewMemory()
 	l := open(t, fs, segment)
 	var es []Entry
 	for i := range 12 {
@@ -199,7 +199,7 @@ func TestLargeUpdate(t *testing.T) {
 
 // TestTornTail cuts a segment at every byte: what was whole is there, nothing else.
 func TestTornTail(t *testing.T) {
-	fs := disk.NewMemory()
+	fs := vfs.NewMemory()
 	l := open(t, fs, 0)
 	var ends []int
 	size := func() int {
@@ -213,7 +213,7 @@ func TestTornTail(t *testing.T) {
 	}
 	whole, _ := fs.ReadFile(segmentName(1))
 	for cut := range len(whole) + 1 {
-		fs := disk.NewMemory()
+		fs := vfs.NewMemory()
 		fs.SetFile(segmentName(1), whole[:cut])
 		l := open(t, fs, 0)
 		full := uint64(len(slices.DeleteFunc(slices.Clone(ends), func(e int) bool { return e > cut })))
@@ -247,7 +247,7 @@ func lastEnd(whole []byte, cut int) int {
 // TestCorruption flips every byte of a log with two segments: open says so, unless
 // the byte is of the last write.
 func TestCorruption(t *testing.T) {
-	fs := disk.NewMemory()
+	fs := vfs.NewMemory()
 	l := open(t, fs, 600)
 	for i := uint64(1); i <= 14; i++ {
 		save(t, l, 1, Update{Entries: entries(1, i, i), HardState: HardState{1, 0, i}, Sync: true})
@@ -299,7 +299,7 @@ func TestCorruption(t *testing.T) {
 
 // TestGroupCommit: what comes while a sync is under way shares the next one.
 func TestGroupCommit(t *testing.T) {
-	fs := disk.NewMemory()
+	fs := vfs.NewMemory()
 	l := open(t, fs, 0)
 	before := fs.Syncs()
 	started, goOn := make(chan struct{}), make(chan struct{})
@@ -338,7 +338,7 @@ func TestGroupCommit(t *testing.T) {
 
 // TestFailedSyncIsFinal: after one, nothing is promised any more.
 func TestFailedSyncIsFinal(t *testing.T) {
-	fs, broken := disk.NewMemory(), errors.New("broken disk")
+	fs, broken := vfs.NewMemory(), errors.New("broken disk")
 	l := open(t, fs, 0)
 	fail := true
 	fs.Fail = func(op, _ string) error {
@@ -362,17 +362,17 @@ func TestFailedSyncIsFinal(t *testing.T) {
 
 func TestDirectoryIsLocked(t *testing.T) {
 	path := t.TempDir() + "/a/b"
-	dir, err := disk.OpenOS(path)
+	dir, err := vfs.OpenOS(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := disk.OpenOS(path); !errors.Is(err, disk.ErrInUse) {
+	if _, err := vfs.OpenOS(path); !errors.Is(err, vfs.ErrInUse) {
 		t.Fatal(err)
 	}
 	if err := dir.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if dir, err = disk.OpenOS(path); err != nil {
+	if dir, err = vfs.OpenOS(path); err != nil {
 		t.Fatal(err)
 	}
 	_ = dir.Close()
@@ -401,7 +401,7 @@ func TestHeaderRoundTrip(t *testing.T) {
 }
 
 func FuzzSegment(f *testing.F) {
-	fs := disk.NewMemory()
+	fs := vfs.NewMemory()
 	l := open(f, fs, 0)
 	save(f, l, 1, Update{Entries: entries(1, 1, 3), HardState: HardState{1, 2, 3}, Sync: true})
 	save(f, l, 1, Update{Snapshot: &Snapshot{2, 1, []byte("c"), []byte("d")}, First: 2, Sync: true})

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 const segmentSuffix = ".wal"
@@ -17,7 +17,7 @@ const segmentSuffix = ".wal"
 func segmentName(seq uint64) string { return fmt.Sprintf("%016x%s", seq, segmentSuffix) }
 
 // Open reads the log in fs, or begins one in an empty directory.
-func Open(fs disk.FS, o Options) (*Log, error) {
+func Open(fs vfs.FS, o Options) (*Log, error) {
 	if o.SegmentSize <= 0 {
 		o.SegmentSize = DefaultSegmentSize
 	}

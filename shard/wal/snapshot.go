@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/troupedb/troupe/shard/disk"
+	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 
 const (
@@ -28,7 +28,7 @@ func snapshotHeader(id uint64, s *Snapshot) []byte {
 }
 
 // writeSnapshot writes the file of a snapshot, durably, before a record names it.
-func writeSnapshot(fs disk.FS, id uint64, s *Snapshot) error {
+func writeSnapshot(fs vfs.FS, id uint64, s *Snapshot) error {
 	tempName := fmt.Sprintf("%s%016x", tempPrefix, id)
 	f, err := fs.Create(tempName)
 	if err != nil {
@@ -57,7 +57,7 @@ func writeSnapshot(fs disk.FS, id uint64, s *Snapshot) error {
 }
 
 // readSnapshot returns the data of a snapshot.
-func readSnapshot(fs disk.FS, id uint64, s *Snapshot) ([]byte, error) {
+func readSnapshot(fs vfs.FS, id uint64, s *Snapshot) ([]byte, error) {
 	name := snapshotName(id, s)
 	b, err := fs.ReadFile(name)
 	if err != nil {

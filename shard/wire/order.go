@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
@@ -254,8 +254,8 @@ func resize[T any](list []T, n int) []T {
 
 func (r *reader) db() uint8 { return uint8(r.upTo(keyspace.Databases - 1)) }
 
-func (r *reader) incarnation() directory.IncarnationID {
-	return directory.IncarnationID(r.upTo(directory.MaxIncarnationID))
+func (r *reader) incarnation() topology.IncarnationID {
+	return topology.IncarnationID(r.upTo(topology.MaxIncarnationID))
 }
 
 func (r *reader) step(s *engine.SagaStep, table *command.Table) {

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/troupedb/troupe/actors/directory"
+	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
@@ -125,8 +125,8 @@ func drawOrder(t *rapid.T, table *command.Table) *engine.SagaRequest {
 	return o
 }
 
-func drawProcess(t *rapid.T) directory.IncarnationID {
-	return directory.IncarnationID(rapid.IntRange(0, directory.MaxIncarnationID).Draw(t, "process"))
+func drawProcess(t *rapid.T) topology.IncarnationID {
+	return topology.IncarnationID(rapid.IntRange(0, topology.MaxIncarnationID).Draw(t, "process"))
 }
 
 // drawWork gives an order work on some shards; an order that shares its locks only reads keys.

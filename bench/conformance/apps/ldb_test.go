@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // debuggedScript uses keys of all nodes, a function, and a variable that this shares.
@@ -31,8 +31,8 @@ var debugSessions = []string{
 	"s;s;s;a",
 }
 
-func connect(t *testing.T, port string) *wire.Conn {
-	c, err := wire.Dial("127.0.0.1:"+port, patience)
+func connect(t *testing.T, port string) *client.Conn {
+	c, err := client.Dial("127.0.0.1:"+port, patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func connect(t *testing.T, port string) *wire.Conn {
 }
 
 // say returns the reply to a command, or how the connection has failed.
-func say(c *wire.Conn, words ...string) string {
+func say(c *client.Conn, words ...string) string {
 	v, err := c.Do(patience, words...)
 	if err != nil {
 		return err.Error()

@@ -10,8 +10,8 @@ import (
 
 	"github.com/troupedb/troupe/bench/conformance/target"
 	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/gateway/client"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/gateway/wire"
 )
 
 const (
@@ -45,7 +45,7 @@ func servers(t *testing.T) (redis, troupe string) {
 
 // settled tells whether all nodes have their shards and a copy.
 func settled(addr string) bool {
-	c, err := wire.Dial(addr, patience)
+	c, err := client.Dial(addr, patience)
 	if err != nil {
 		return false
 	}

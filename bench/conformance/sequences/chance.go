@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // An audit compares what two servers make of a command whose reply is each one's own. It answers what is wrong, or "".
 type audit func(redis, troupe asker, words []string) string
 
 // asker sends a command and reads its reply.
-type asker func(words ...string) wire.Value
+type asker func(words ...string) client.Value
 
 // auditOf finds the audit of a command, nil if its replies can be compared. Such a command is sent alone, as others follow
 // from its reply.
@@ -35,13 +35,13 @@ func auditOf(words []string) audit {
 func alone(words []string) bool { return auditOf(words) != nil }
 
 // both is what a difference between two replies is called.
-func both(want, got wire.Value) string {
+func both(want, got client.Value) string {
 	return "redis-server:\n" + want.Format() + "\ntroupe:\n" + got.Format()
 }
 
 // alike tells whether two replies are equal but for what their scalars say. An error is its text.
-func alike(a, b wire.Value) bool {
-	if a.Kind == wire.Error || b.Kind == wire.Error {
+func alike(a, b client.Value) bool {
+	if a.Kind == client.Error || b.Kind == client.Error {
 		return equal(a, b)
 	}
 	return a.Kind == b.Kind && a.Nil == b.Nil && slices.EqualFunc(a.Elems, b.Elems, alike)
@@ -49,7 +49,7 @@ func alike(a, b wire.Value) bool {
 
 // contents are the elements of a collection, with what belongs to each.
 func contents(ask asker, key string) map[string]string {
-	var all wire.Value
+	var all client.Value
 	width := 2
 	switch string(ask("TYPE", key).Text) {
 	case "set":
@@ -63,7 +63,7 @@ func contents(ask asker, key string) map[string]string {
 }
 
 // pairs reads elements that come flat or, as RESP3 has them, in pairs.
-func pairs(v wire.Value, width int) map[string]string {
+func pairs(v client.Value, width int) map[string]string {
 	out := map[string]string{}
 	for i := 0; i < len(v.Elems); i += width {
 		switch e := v.Elems[i]; {
@@ -85,11 +85,11 @@ func auditRandom(redis, troupe asker, words []string) string {
 	if !alike(want, got) {
 		return both(want, got)
 	}
-	if got.Kind == wire.Error || got.Nil || got.Kind == wire.Null {
+	if got.Kind == client.Error || got.Nil || got.Kind == client.Null {
 		return ""
 	}
 	if !got.IsAggregate() {
-		got = wire.Value{Kind: wire.Array, Elems: []wire.Value{got}}
+		got = client.Value{Kind: client.Array, Elems: []client.Value{got}}
 	}
 	width := 1
 	if len(words) > 3 && len(got.Elems) > 0 && !got.Elems[0].IsAggregate() {
@@ -118,11 +118,11 @@ func auditPop(redis, troupe asker, words []string) string {
 	if !alike(want, got) {
 		return both(want, got)
 	}
-	if got.Kind == wire.Error {
+	if got.Kind == client.Error {
 		return ""
 	}
 	popped := pairs(got, 1)
-	if !got.IsAggregate() && !got.Nil && got.Kind != wire.Null {
+	if !got.IsAggregate() && !got.Nil && got.Kind != client.Null {
 		popped = map[string]string{string(got.Text): ""}
 	}
 	after := contents(troupe, key)
@@ -157,7 +157,7 @@ func auditRandomKey(redis, troupe asker, words []string) string {
 	if !alike(want, got) {
 		return both(want, got)
 	}
-	if got.Kind == wire.Bulk && !got.Nil && string(troupe("EXISTS", string(got.Text)).Text) != "1" {
+	if got.Kind == client.Bulk && !got.Nil && string(troupe("EXISTS", string(got.Text)).Text) != "1" {
 		return "troupe: no such key: " + got.Format()
 	}
 	return ""
@@ -180,7 +180,7 @@ func auditScan(redis, troupe asker, words []string) string {
 }
 
 // scanAll walks until the cursor is 0 again, or there is an error.
-func scanAll(ask asker, words []string) (found []string, err wire.Value) {
+func scanAll(ask asker, words []string) (found []string, err client.Value) {
 	at, width := 2, 1
 	switch nameOf(words) {
 	case "scan":
@@ -195,14 +195,14 @@ func scanAll(ask asker, words []string) (found []string, err wire.Value) {
 			return nil, v
 		}
 		for group := range slices.Chunk(v.Elems[1].Elems, width) {
-			found = append(found, wire.Value{Kind: wire.Array, Elems: group}.Format())
+			found = append(found, client.Value{Kind: client.Array, Elems: group}.Format())
 		}
 		if words[at] = string(v.Elems[0].Text); words[at] == "0" {
 			break
 		}
 	}
 	slices.Sort(found)
-	return slices.Compact(found), wire.Value{}
+	return slices.Compact(found), client.Value{}
 }
 
 // auditDump: each server makes the same value of the other's payload.
@@ -211,7 +211,7 @@ func auditDump(redis, troupe asker, words []string) string {
 	if !alike(want, got) {
 		return both(want, got)
 	}
-	if want.Kind != wire.Bulk || want.Nil {
+	if want.Kind != client.Bulk || want.Nil {
 		return ""
 	}
 	const copied = "copied"
@@ -219,10 +219,10 @@ func auditDump(redis, troupe asker, words []string) string {
 	for _, try := range []struct {
 		name    string
 		ask     asker
-		payload wire.Value
+		payload client.Value
 	}{{"redis-server", redis, want}, {"redis-server", redis, got}, {"troupe", troupe, want}} {
 		payload := strconv.Quote(string(try.payload.Text))
-		if v := try.ask("RESTORE", copied, "0", string(try.payload.Text), "REPLACE"); v.Kind != wire.Simple {
+		if v := try.ask("RESTORE", copied, "0", string(try.payload.Text), "REPLACE"); v.Kind != client.Simple {
 			return try.name + " does not restore the payload " + payload + ": " + v.Format()
 		}
 		made := string(try.ask("DEBUG", "DIGEST-VALUE", copied).Elems[0].Text)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // slack is what times may differ by as two servers are asked one after the other, in milliseconds. Times in a sequence
@@ -37,11 +37,11 @@ func nameOf(words []string) string {
 }
 
 // same tells whether two replies to a command say the same, as far as Redis promises anything.
-func same(words []string, want, got wire.Value) bool {
+func same(words []string, want, got client.Value) bool {
 	if equal(want, got) {
 		return true
 	}
-	if want.Kind != got.Kind || want.Kind == wire.Error || want.Nil != got.Nil {
+	if want.Kind != got.Kind || want.Kind == client.Error || want.Nil != got.Nil {
 		return false
 	}
 	name := nameOf(words)
@@ -75,11 +75,11 @@ func same(words []string, want, got wire.Value) bool {
 	return false
 }
 
-func equal(a, b wire.Value) bool {
+func equal(a, b client.Value) bool {
 	return a.Kind == b.Kind && a.Nil == b.Nil && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, equal)
 }
 
-func near(a, b wire.Value, unit int64) bool {
+func near(a, b client.Value, unit int64) bool {
 	x, err1 := strconv.ParseInt(string(a.Text), 10, 64)
 	y, err2 := strconv.ParseInt(string(b.Text), 10, 64)
 	if err1 != nil || err2 != nil || x < 0 || y < 0 {
@@ -89,42 +89,42 @@ func near(a, b wire.Value, unit int64) bool {
 }
 
 // close tells whether two replies are equal but for the last digits of numbers, which may be so far from each other.
-func close(a, b wire.Value, apart float64) bool {
+func close(a, b client.Value, apart float64) bool {
 	x, err1 := strconv.ParseFloat(string(a.Text), 64)
 	y, err2 := strconv.ParseFloat(string(b.Text), 64)
 	if err1 == nil && err2 == nil {
 		return math.Abs(x-y) <= max(1e-14*math.Abs(x), apart)
 	}
-	return a.Kind == b.Kind && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, func(a, b wire.Value) bool { return close(a, b, apart) })
+	return a.Kind == b.Kind && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, func(a, b client.Value) bool { return close(a, b, apart) })
 }
 
 // sorted orders the elements of v, width of them together.
-func sorted(v wire.Value, width int) wire.Value {
-	if v.Kind == wire.Map {
+func sorted(v client.Value, width int) client.Value {
+	if v.Kind == client.Map {
 		width = 2
 	}
 	if len(v.Elems)%width != 0 {
 		return v
 	}
 	groups := slices.Collect(slices.Chunk(v.Elems, width))
-	key := func(g []wire.Value) string { return wire.Value{Kind: wire.Array, Elems: g}.Format() }
-	slices.SortFunc(groups, func(a, b []wire.Value) int { return strings.Compare(key(a), key(b)) })
+	key := func(g []client.Value) string { return client.Value{Kind: client.Array, Elems: g}.Format() }
+	slices.SortFunc(groups, func(a, b []client.Value) int { return strings.Compare(key(a), key(b)) })
 	v.Elems = slices.Concat(groups...)
 	return v
 }
 
 // timeless is what XPENDING and XINFO say without how the entries are kept, and without times of the clock: how long a consumer has been idle, and when an entry
 // was delivered, which is the one but last of its pending entry.
-func timeless(v wire.Value) wire.Value {
+func timeless(v client.Value) client.Value {
 	v.Elems = slices.Clone(v.Elems)
 	for i := range v.Elems {
 		e := &v.Elems[i]
-		if n := len(e.Elems); n >= 3 && e.Elems[0].Kind == wire.Bulk && e.Elems[n-1].Kind == wire.Int && e.Elems[n-2].Kind == wire.Int {
+		if n := len(e.Elems); n >= 3 && e.Elems[0].Kind == client.Bulk && e.Elems[n-1].Kind == client.Int && e.Elems[n-2].Kind == client.Int {
 			e.Elems = slices.Clone(e.Elems)
-			e.Elems[n-2] = wire.Value{Kind: wire.Int}
+			e.Elems[n-2] = client.Value{Kind: client.Int}
 			continue
 		}
-		if i > 0 && v.Elems[i-1].Kind == wire.Bulk {
+		if i > 0 && v.Elems[i-1].Kind == client.Bulk {
 			switch string(v.Elems[i-1].Text) {
 			case "idle", "seen-time", "inactive", "radix-tree-keys", "radix-tree-nodes":
 				e.Text = nil

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // replyLimit is far above what any command of a sequence takes.
@@ -38,7 +38,7 @@ var groups = []string{"string", "bitmap", "list", "set", "sorted-set", "hash", "
 
 // ReadGrammar asks a server for its commands.
 func ReadGrammar(addr string) (Grammar, error) {
-	c, err := wire.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func ReadGrammar(addr string) (Grammar, error) {
 	return g, nil
 }
 
-func appendCommands(g Grammar, docs wire.Value) Grammar {
+func appendCommands(g Grammar, docs client.Value) Grammar {
 	for i := 0; i+1 < len(docs.Elems); i += 2 {
 		about := docs.Elems[i+1]
 		if subs := field(about, "subcommands"); len(subs.Elems) > 0 {
@@ -69,21 +69,21 @@ func appendCommands(g Grammar, docs wire.Value) Grammar {
 }
 
 // field finds a value in a map of either protocol; there is a zero one if it has none.
-func field(m wire.Value, name string) wire.Value {
+func field(m client.Value, name string) client.Value {
 	for i := 0; i+1 < len(m.Elems); i += 2 {
 		if string(m.Elems[i].Text) == name {
 			return m.Elems[i+1]
 		}
 	}
-	return wire.Value{}
+	return client.Value{}
 }
 
-func readArgs(list wire.Value) []Arg {
+func readArgs(list client.Value) []Arg {
 	var out []Arg
 	for _, v := range list.Elems {
 		flags := field(v, "flags")
 		has := func(flag string) bool {
-			return slices.ContainsFunc(flags.Elems, func(f wire.Value) bool { return string(f.Text) == flag })
+			return slices.ContainsFunc(flags.Elems, func(f client.Value) bool { return string(f.Text) == flag })
 		}
 		out = append(out, Arg{
 			Name:          string(field(v, "name").Text),

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // A Match is a redis-server and a Troupe of one or more nodes that sequences are run on.
@@ -18,7 +18,7 @@ type Match struct {
 // side is one of the two, with a connection to each node.
 type side struct {
 	name  string
-	nodes []*wire.Conn
+	nodes []*client.Conn
 	err   error // of a connection; nothing is sent any more
 }
 
@@ -50,7 +50,7 @@ func NewMatch(redis string, troupe []string, resp int) (*Match, error) {
 }
 
 func (s *side) dial(addr string, resp int) error {
-	c, err := wire.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyLimit)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (m *Match) Close() {
 }
 
 // read reads a reply; one that does not come is an error reply, and the last.
-func (s *side) read(node int) wire.Value {
+func (s *side) read(node int) client.Value {
 	if s.err == nil {
 		v, err := s.nodes[node].Read(replyLimit)
 		if err == nil {
@@ -79,12 +79,12 @@ func (s *side) read(node int) wire.Value {
 		}
 		s.err = fmt.Errorf("%s: %w: %w", s.name, errBroken, err)
 	}
-	return wire.Value{Kind: wire.Error, Text: []byte(s.err.Error())}
+	return client.Value{Kind: client.Error, Text: []byte(s.err.Error())}
 }
 
 func (s *side) asker(node int) asker {
-	return func(words ...string) wire.Value {
-		s.send(node, wire.Command(raw(words)...))
+	return func(words ...string) client.Value {
+		s.send(node, client.Command(raw(words)...))
 		return s.read(node)
 	}
 }
@@ -147,7 +147,7 @@ func (m *Match) prepare(setup [][2]string) error {
 			if is := s.asker(0)("CONFIG", "GET", pair[0]); len(is.Elems) == 2 && string(is.Elems[1].Text) == pair[1] {
 				continue
 			}
-			if v := s.asker(0)("CONFIG", "SET", pair[0], pair[1]); v.Kind != wire.Simple {
+			if v := s.asker(0)("CONFIG", "SET", pair[0], pair[1]); v.Kind != client.Simple {
 				return fmt.Errorf("%s: CONFIG SET %s %s: %s", s.name, pair[0], pair[1], v.Format())
 			}
 		}
@@ -162,7 +162,7 @@ func (m *Match) together(calls []Call) *Difference {
 	var all []byte
 	for i := range calls {
 		for _, line := range calls[i].lines() {
-			all = append(all, wire.Command(raw(line)...)...)
+			all = append(all, client.Command(raw(line)...)...)
 		}
 	}
 	node := calls[0].Node
@@ -178,7 +178,7 @@ func (m *Match) together(calls []Call) *Difference {
 }
 
 // same also knows that SORT makes Redis's sorted sets large ones, whatever their size, which is no promise.
-func (m *Match) same(words []string, want, got wire.Value) bool {
+func (m *Match) same(words []string, want, got client.Value) bool {
 	converted := m.sorts && nameOf(words) == "object encoding" && string(want.Text) == "skiplist" && string(got.Text) == "listpack"
 	return converted || same(words, want, got)
 }
@@ -199,7 +199,7 @@ func (m *Match) compare(c *Call) string {
 		if !equal(want, got) && what == "" {
 			what = both(want, got)
 		}
-		if i > 0 && want.Kind != wire.Error {
+		if i > 0 && want.Kind != client.Error {
 			queued = append(queued, &c.Inner[i-1])
 		}
 	}
@@ -247,13 +247,13 @@ func (m *Match) compareKeys() string {
 }
 
 // all sends commands at once and reads their replies.
-func (s *side) all(lines [][]string) []wire.Value {
+func (s *side) all(lines [][]string) []client.Value {
 	var sent []byte
 	for _, line := range lines {
-		sent = append(sent, wire.Command(raw(line)...)...)
+		sent = append(sent, client.Command(raw(line)...)...)
 	}
 	s.send(0, sent)
-	out := make([]wire.Value, len(lines))
+	out := make([]client.Value, len(lines))
 	for i := range lines {
 		out[i] = s.read(0)
 	}

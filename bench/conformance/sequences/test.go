@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 // Which sequences Test runs. Those of all tests together take seconds unless more are asked for.
@@ -72,7 +72,7 @@ func TestWith(t testing.TB, redis string, troupe []string, few uint64, before fu
 
 // makePayloads asks a redis-server for what RESTORE is given: values of all types, small and large, and damaged ones.
 func makePayloads(addr string) ([]string, error) {
-	c, err := wire.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyLimit)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/bench/freeport"
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 const (
@@ -89,14 +89,14 @@ func (s *Server) awaitPing() error {
 			return errors.New("ended before it answered PING")
 		default:
 		}
-		c, err := wire.Dial(s.Addr, time.Second)
+		c, err := client.Dial(s.Addr, time.Second)
 		if err != nil {
 			continue
 		}
 		v, err := c.Do(time.Second, "PING")
 		_ = c.Close()
 		// An error reply (NOAUTH, say) is an answer too: the server is up.
-		if err == nil && (v.Kind == wire.Simple || v.Kind == wire.Error) {
+		if err == nil && (v.Kind == client.Simple || v.Kind == client.Error) {
 			return nil
 		}
 	}

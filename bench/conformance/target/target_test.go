@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/wire"
+	"github.com/troupedb/troupe/gateway/client"
 )
 
 func TestModuleRoot(t *testing.T) {
@@ -21,12 +21,12 @@ func TestModuleRoot(t *testing.T) {
 
 func TestRedisStartsAnswersAndStops(t *testing.T) {
 	s := StartRedis(t, "--databases", "3")
-	c, err := wire.Dial(s.Addr, time.Second)
+	c, err := client.Dial(s.Addr, time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if v, err := c.Do(time.Second, "SELECT", "3"); err != nil || v.Kind != wire.Error {
+	if v, err := c.Do(time.Second, "SELECT", "3"); err != nil || v.Kind != client.Error {
 		t.Errorf("SELECT 3 of 3 databases: %v %v", v.Format(), err)
 	}
 	if err := s.Stop(); err != nil {

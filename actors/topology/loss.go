@@ -1,0 +1,34 @@
+package topology
+
+// LossKind says how data was lost.
+type LossKind uint8
+
+// The kinds of loss.
+const (
+	// LossEmptied means that shards restarted empty, because no copy of their data was left.
+	LossEmptied LossKind = iota
+	// LossStaleReplica means that a replica outside the in-sync set was promoted, because the primary's data was gone.
+	// The writes since the replica left that set are lost.
+	LossStaleReplica
+	// LossPowerFailure means that a machine restarted before its last writes were durable, and no replica had them.
+	LossPowerFailure
+	// LossKinds is the number of kinds.
+	LossKinds
+)
+
+// String returns the name of the kind in logs and in JSON.
+func (k LossKind) String() string {
+	return [...]string{"emptied", "stale_replica", "power_failure"}[k]
+}
+
+// Loss records that acknowledged writes were lost, or may have been. The catalog keeps it until an operator
+// acknowledges it.
+type Loss struct {
+	ID     uint64 // Losses are numbered from 1.
+	Kind   LossKind
+	At     int64  // Unix milliseconds.
+	Node   string // The name of the node that had the data, or "" if the whole cluster was affected.
+	Shards int
+	// Keys is the number of keys that emptied shards last reported. It may be out of date, and is 0 for other kinds.
+	Keys int64
+}

@@ -1,0 +1,172 @@
+//go:build unix
+
+package server_test
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// BenchmarkCluster is a pipeline of sixteen commands from one client after the other,
+// over three nodes of this process, whose keys are anywhere: with -cpuprofile it shows
+// what a command costs all nodes.
+func BenchmarkCluster(b *testing.B) {
+	const pipeline, connections, keys = 16, 8, 1000000
+	for _, kind := range []struct {
+		name   string
+		keys   int
+		pair   bool
+		shards int
+	}{
+		{"GET", 1, false, 16}, {"SET", 1, true, 16}, {"MGET", 10, false, 16}, {"MSET", 10, true, 16}, {"MGET", 10, false, 256}, {"MSET", 10, true, 256},
+	} {
+		b.Run(fmt.Sprint(kind.name, "/", kind.shards), func(b *testing.B) {
+			nodes, _ := troupe(b, 3, kind.shards, false)
+			var conns []*loadConn
+			for i := range connections {
+				c, err := net.Dial("tcp", nodes[i%3].Addr().String())
+				if err != nil {
+					b.Fatal(err)
+				}
+				b.Cleanup(func() { c.Close() })
+				conns = append(conns, &loadConn{conn: c, in: bufio.NewReader(c)})
+			}
+			r := rand.New(rand.NewPCG(1, 2))
+			for _, c := range conns {
+				for range 64 {
+					var batch []byte
+					for range pipeline {
+						batch = appendCommand(batch, r, kind.name, kind.keys, kind.pair, keys)
+					}
+					c.batches = append(c.batches, batch)
+				}
+			}
+			b.ResetTimer()
+			before := processCPU(b)
+			for n := 0; n < b.N; n += pipeline * connections {
+				for _, c := range conns {
+					c.send(b, n/(pipeline*connections))
+				}
+				for _, c := range conns {
+					c.receive(b, pipeline)
+				}
+			}
+			b.ReportMetric(float64((processCPU(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
+		})
+	}
+}
+
+// processCPU is what this process has used so far, all nodes and the client.
+func processCPU(b *testing.B) time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// loadConn is a connection and what is to be sent on it.
+type loadConn struct {
+	conn    net.Conn
+	in      *bufio.Reader
+	batches [][]byte
+}
+
+func (w *loadConn) send(b *testing.B, i int) {
+	if _, err := w.conn.Write(w.batches[i%len(w.batches)]); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// receive reads n replies.
+func (w *loadConn) receive(b *testing.B, n int) {
+	for ; n > 0; n-- {
+		line, err := w.in.ReadSlice('\n')
+		if err != nil {
+			b.Fatal(err)
+		}
+		switch size := 0; line[0] {
+		case '-':
+			b.Fatalf("%s", line)
+		case '*':
+			fmt.Sscanf(string(line[1:]), "%d", &size)
+			n += size
+		case '$':
+			if fmt.Sscanf(string(line[1:]), "%d", &size); size >= 0 {
+				if _, err := w.in.Discard(size + len("\r\n")); err == io.EOF {
+					b.Fatal(err)
+				}
+			}
+		}
+	}
+}
+
+func appendCommand(dst []byte, r *rand.Rand, name string, keys int, pair bool, space int) []byte {
+	w := reply.Writer{Buf: dst}
+	words := 1 + keys
+	if pair {
+		words += keys
+	}
+	w.Array(words)
+	w.Bulk([]byte(name))
+	for range keys {
+		w.Bulk(fmt.Appendf(nil, "key:%012d", r.IntN(space)))
+		if pair {
+			w.Bulk(make([]byte, 64))
+		}
+	}
+	return w.Buf
+}
+
+// BenchmarkSort is SORT of 10,000 keys by a field of their hashes, on one node and on
+// three of this process.
+func BenchmarkSort(b *testing.B) {
+	const keys = 10_000
+	for _, nodes := range []int{1, 3} {
+		for _, limit := range []string{"", " LIMIT 0 10"} {
+			b.Run(fmt.Sprint(nodes, limit), func(b *testing.B) {
+				all, _ := troupe(b, nodes, 16, false)
+				conn, err := net.Dial("tcp", all[0].Addr().String())
+				if err != nil {
+					b.Fatal(err)
+				}
+				b.Cleanup(func() { conn.Close() })
+				c := &loadConn{conn: conn, in: bufio.NewReader(conn)}
+				do := func(words ...string) {
+					w := reply.Writer{}
+					w.Array(len(words))
+					for _, word := range words {
+						w.Bulk([]byte(word))
+					}
+					c.batches = [][]byte{w.Buf}
+					c.send(b, 0)
+					c.receive(b, 1)
+				}
+				r := rand.New(rand.NewPCG(1, 2))
+				for i := range keys {
+					key := strconv.Itoa(i)
+					do("HSET", "h:"+key, "f", strconv.Itoa(r.IntN(1e6)), "g", "name"+key)
+					do("RPUSH", "list", key)
+				}
+				words := strings.Fields("SORT list BY h:*->f GET # GET h:*->g" + limit)
+				b.ResetTimer()
+				b.ReportAllocs()
+				before := processCPU(b)
+				for range b.N {
+					do(words...)
+				}
+				b.ReportMetric(float64((processCPU(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
+			})
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package server
+
+import "github.com/troupedb/troupe/gateway/eventloop"
+
+// BlockReplication blocks the event loop that receives other nodes' logs, until resume is called.
+func (g *Gateway) BlockReplication() (resume func()) { return block(g.storage.replication.Loops()[0]) }
+
+// BlockLastLoop blocks one of the event loops that serve clients, until resume is called.
+func (g *Gateway) BlockLastLoop() (resume func()) {
+	loops := eventloop.Loops(g.driver)
+	return block(loops[len(loops)-1])
+}
+
+func block(post eventloop.PostFunc) (resume func()) {
+	blocked, resumed := make(chan struct{}), make(chan struct{})
+	post(func() {
+		close(blocked)
+		<-resumed
+	})
+	<-blocked
+	return func() { close(resumed) }
+}

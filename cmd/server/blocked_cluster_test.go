@@ -1,0 +1,207 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// A client that waits for keys of several nodes is served from the one that has become
+// ready, whatever the others have become meanwhile.
+func TestBlockedPassOverOtherTypes(t *testing.T) {
+	_, clients := troupe(t, 3, 16, false)
+	ctx := t.Context()
+	for name, wait := range map[string]func(ctx context.Context, c *redis.Client, keys ...string) (string, error){
+		"BLPOP": func(ctx context.Context, c *redis.Client, keys ...string) (string, error) {
+			v, err := c.BLPop(ctx, 20*time.Second, keys...).Result()
+			return fmt.Sprint(v), err
+		},
+		"BLMPOP": func(ctx context.Context, c *redis.Client, keys ...string) (string, error) {
+			key, v, err := c.BLMPop(ctx, 20*time.Second, "left", 1, keys...).Result()
+			return fmt.Sprint(append([]string{key}, v...)), err
+		},
+		"BZPOPMIN": func(ctx context.Context, c *redis.Client, keys ...string) (string, error) {
+			v, err := c.BZPopMin(ctx, 20*time.Second, keys...).Result()
+			if err != nil {
+				return "", err
+			}
+			return fmt.Sprint([]string{v.Key, v.Member.(string)}), err
+		},
+		"XREAD": func(ctx context.Context, c *redis.Client, keys ...string) (string, error) {
+			v, err := c.XRead(ctx, &redis.XReadArgs{Streams: append(keys, "$", "$", "$", "$"), Block: 20 * time.Second}).Result()
+			if err != nil {
+				return "", err
+			}
+			return fmt.Sprint([]any{v[0].Stream, v[0].Messages[0].Values["f"]}), err
+		},
+	} {
+		for round := range 5 {
+			var keys []string
+			for i := range 4 {
+				keys = append(keys, fmt.Sprint(name, round, "-", i))
+			}
+			got := make(chan string)
+			go func() {
+				v, err := wait(ctx, clients[round%3], keys...)
+				got <- fmt.Sprint(v, " ", err)
+			}()
+			for n := 0; n == 0; time.Sleep(time.Millisecond) {
+				n = int(info(t, clients[round%3], "blocked_clients"))
+			}
+			ready := keys[3]
+			if _, err := clients[1].TxPipelined(ctx, func(p redis.Pipeliner) error {
+				for _, key := range keys[:3] {
+					p.Set(ctx, key, "text", 0)
+				}
+				return nil
+			}); err != nil {
+				t.Fatal(err)
+			}
+			switch name {
+			case "BZPOPMIN":
+				clients[2].ZAdd(ctx, ready, redis.Z{Score: 1, Member: "x"})
+			case "XREAD":
+				clients[2].XAdd(ctx, &redis.XAddArgs{Stream: ready, Values: []string{"f", "x"}})
+			default:
+				clients[2].RPush(ctx, ready, "x")
+			}
+			if v, want := <-got, fmt.Sprintf("[%s x] <nil>", ready); v != want {
+				t.Errorf("%s: %s, want %s", name, v, want)
+			}
+		}
+	}
+}
+
+// Consumers of a group that wait at all nodes for the same streams, on all nodes, get each entry once, and are told
+// when the group ends.
+func TestConsumersWaitAtAllNodes(t *testing.T) {
+	_, clients := troupe(t, 3, 16, false)
+	ctx := t.Context()
+	const entries, consumers = 300, 6
+	var streams []string
+	for i := range 5 {
+		streams = append(streams, fmt.Sprint("stream ", i))
+		if err := clients[i%3].XGroupCreateMkStream(ctx, streams[i], "group", "$").Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, ended := make(chan string, entries), make(chan string, consumers)
+	for i := range consumers {
+		go func() {
+			c := clients[i%3]
+			for {
+				read, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{
+					Group: "group", Consumer: fmt.Sprint("consumer ", i), Count: 2, Block: 20 * time.Second,
+					Streams: append(append([]string(nil), streams...), ">", ">", ">", ">", ">"),
+				}).Result()
+				if err != nil {
+					ended <- err.Error()
+					return
+				}
+				for _, s := range read {
+					for _, m := range s.Messages {
+						got <- m.Values["n"].(string)
+						if n, err := c.XAck(ctx, s.Stream, "group", m.ID).Result(); n != 1 {
+							t.Errorf("%d entries acknowledged, %v", n, err)
+						}
+					}
+				}
+			}
+		}()
+	}
+	times := map[string]int{}
+	for i := range entries {
+		if err := clients[i%3].XAdd(ctx, &redis.XAddArgs{Stream: streams[i%5], Values: []any{"n", i}}).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range entries {
+		select {
+		case n := <-got:
+			times[n]++
+		case reason := <-ended:
+			t.Fatal(reason)
+		}
+	}
+	if len(times) != entries {
+		t.Errorf("%d entries came, of %d", len(times), entries)
+	}
+	for waits := int64(0); waits < consumers; time.Sleep(time.Millisecond) {
+		waits = 0
+		for _, c := range clients {
+			waits += int64(info(t, c, "blocked_clients"))
+		}
+	}
+	if err := clients[0].XGroupDestroy(ctx, streams[3], "group").Err(); err != nil {
+		t.Fatal(err)
+	}
+	for range consumers {
+		if reason, want := <-ended, "NOGROUP the consumer group this client was blocked on no longer exists"; reason != want {
+			t.Errorf("%s, want %s", reason, want)
+		}
+	}
+}
+
+// Clients that wait for two keys of one shard, which a transaction fills, get what the first has before anybody gets of the second,
+// whichever node they are at.
+func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
+	_, clients := troupe(t, 3, 16, false)
+	ctx := t.Context()
+	for round := range 12 {
+		first, second := fmt.Sprintf("a{%d}", round), fmt.Sprintf("b{%d}", round)
+		at, got := clients[round%3], [4]chan string{}
+		for i := range got {
+			got[i] = make(chan string, 1)
+			go func() {
+				key, v, err := at.BLMPop(ctx, 20*time.Second, []string{"left", "right"}[i%2], []int64{1, 10, 10, 1}[i], first, second).Result()
+				got[i] <- fmt.Sprint(key[:min(len(key), 1)], v, err)
+			}()
+			for info(t, at, "blocked_clients") != int64(i+1) {
+				time.Sleep(time.Millisecond)
+			}
+		}
+		if _, err := at.TxPipelined(ctx, func(p redis.Pipeliner) error {
+			p.LPush(ctx, first, "a", "b", "c", "d", "e")
+			p.LPush(ctx, second, 1, 2, 3, 4, 5)
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		for i, want := range []string{"a[e] <nil>", "a[a b c d] <nil>", "b[5 4 3 2 1] <nil>", "b[x] <nil>"} {
+			if i == 3 {
+				at.LPush(ctx, second, "x")
+			}
+			if v := <-got[i]; v != want {
+				t.Fatalf("round %d: client %d got %s, want %s", round, i, v, want)
+			}
+		}
+	}
+}
+
+// A client names its queues by priority. If a transaction fills all of them, it is served from the first, whichever node wakes it.
+func TestBlockedKeepTheirPriorities(t *testing.T) {
+	_, clients := troupe(t, 3, 16, false)
+	ctx := t.Context()
+	for round := range 24 {
+		keys := []string{fmt.Sprint("high", round), fmt.Sprint("usual", round), fmt.Sprint("low", round)}
+		at, got := clients[round%3], make(chan []string)
+		go func() { got <- at.BLPop(ctx, 20*time.Second, keys...).Val() }()
+		for info(t, at, "blocked_clients") == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		if _, err := at.TxPipelined(ctx, func(p redis.Pipeliner) error {
+			for _, key := range keys {
+				p.LPush(ctx, key, "job")
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if v := <-got; len(v) == 0 || v[0] != keys[0] {
+			t.Errorf("served with %q, not from %s", v, keys[0])
+		}
+	}
+}

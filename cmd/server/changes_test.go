@@ -1,0 +1,297 @@
+package server_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// line is a client that reads what comes, at any time.
+type line struct {
+	net.Conn
+	t *testing.T
+}
+
+func dialLine(t *testing.T, g *server.Gateway) *line {
+	c, err := net.Dial("tcp", g.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return &line{c, t}
+}
+
+func (l *line) send(commands string) {
+	if _, err := l.Write([]byte(strings.ReplaceAll(commands, "; ", "\r\n") + "\r\n")); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// read returns got, and what comes within a time, up to a reply that ends with end.
+func (l *line) read(got, end string, within time.Duration) string {
+	b := make([]byte, 4096)
+	_ = l.SetReadDeadline(time.Now().Add(within))
+	for !strings.HasSuffix(got, end) {
+		n, err := l.Read(b)
+		if got += strings.ReplaceAll(string(b[:n]), "\r\n", " "); err != nil {
+			break
+		}
+	}
+	return got
+}
+
+const (
+	soon = 30 * time.Millisecond // for what must not happen: more makes the test no weaker
+	long = 20 * time.Second
+)
+
+// TestGate: whatever leaves a node and depends on a change waits until that is safe, and
+// nothing else does.
+func TestGate(t *testing.T) {
+	t.Setenv("TROUPE_TEST_LOG_DELAY", "0")
+	for _, portable := range []bool{false, true} {
+		nodes, _ := troupe(t, 2, 2, portable)
+		for _, c := range []struct {
+			change, look string // with key k of the first node, and other of the same, far of the second
+			waits        bool
+			want         string
+		}{
+			{"SET k 1", "GET k", true, "$1 1 "},
+			{"SET k 1", "GET other", false, "$-1 "},
+			{"SET k 1", "PING", false, "+PONG "},
+			{"SET k 1", "SETNX k 2", true, ":0 "},
+			{"SET k 1", "GET other; GET k", true, "$-1 $1 1 "},
+			{"SET k 1", "MGET other {k}3", false, "*2 $-1 $-1 "},
+			{"SET k 1", "MGET k far", true, "*2 $1 1 $-1 "},
+			{"SET k 1", "DBSIZE", true, ":1 "},
+			{"SET k 1", "MULTI; GET k; EXEC", true, "+OK +QUEUED *1 $1 1 "},
+			{"SET k 1", "EVAL \"return{redis.call('exists',KEYS[1])}\" 1 k", true, "*1 :1 "},
+			{"SET k 1", "EVAL \"return{redis.call('exists',KEYS[1])}\" 1 other", false, "*1 :0 "},
+			{"MSET k 1 other 2", "GET other", true, "$1 2 "},
+			{"MULTI; SET k 1; EXEC", "GET k", true, "$1 1 "},
+			{"EVAL \"redis.call('set',KEYS[1],1)\" 1 k", "GET k", true, "$1 1 "},
+			{"SET k 1; PUBLISH ch x", "", true, "*3 $7 message $2 ch $1 x "},
+			{"RPUSH k 1", "", true, "*2 $1 k $1 1 "},
+		} {
+			for from, node := range nodes {
+				name := fmt.Sprintf("portable=%v/%s/%s/node %d", portable, c.change, c.look, from+1)
+				t.Run(name, func(t *testing.T) {
+					const tries = 10 // where a shard is busy, replies may wait for more than they have to
+					for try := 1; ; try++ {
+						got := gated(t, nodes, node, nodeKeyCount(c.change), nodeKeyCount(c.look), c.waits, nodeKeyCount(c.want))
+						if strings.HasSuffix(got, nodeKeyCount(c.want)) {
+							return
+						}
+						if c.waits || try == tries {
+							t.Fatalf("got %q, want %q", got, nodeKeyCount(c.want))
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+// keysOf puts keys in the place of k, other and far that are where those are to be.
+func nodeKeyCount(commands string) string {
+	return strings.NewReplacer("other", "{k}2", "far", "{a}1").Replace(commands)
+}
+
+// gated makes a change at the first node, looks at what becomes of it from another, and returns what it sees.
+func gated(t *testing.T, nodes []*server.Gateway, at *server.Gateway, change, look string, waits bool, want string) string {
+	changer, looker := dialLine(t, nodes[0]), dialLine(t, at)
+	changer.send("FLUSHALL")
+	changer.read("", "+OK ", long)
+	sagasEnd(t, nodes) // whose last record would else be one that is not safe
+	switch {
+	case strings.Contains(change, "PUBLISH"):
+		looker.send("SUBSCRIBE ch")
+		looker.read("", ":1 ", long)
+	case look == "":
+		looker.send("BLPOP k 0")
+	}
+	r := nodes[0].Log().AddReader(func(*changelog.Reader, []byte, uint64) {}) // never says that anything is safe
+	defer r.Close()
+	changer.send(change)
+	for end := time.Now().Add(long); nodes[0].Log().Last() == r.From() && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	}
+	if got := changer.read("", "never", soon); strings.Contains(strings.ReplaceAll(got, "+OK +QUEUED ", ""), " ") {
+		t.Errorf("the change was answered before it was safe: %q", got)
+	}
+	if look != "" {
+		looker.send(look)
+	}
+	if !waits {
+		return looker.read("", want, long/10)
+	}
+	got := looker.read("", "never", soon)
+	if strings.HasSuffix(got, want) {
+		t.Errorf("%q has left before it was safe", got)
+	}
+	r.Close() // and so everything is
+	return looker.read(got, want, long)
+}
+
+// TestUnsafeLogStopsClients: while much of the log is not safe, clients that write are not read,
+// and later they go on.
+func TestUnsafeLogStopsClients(t *testing.T) {
+	t.Setenv("TROUPE_TEST_LOG_DELAY", "0")
+	const values, limit = 160, 64 << 20
+	for _, portable := range []bool{false, true} {
+		nodes, _ := troupe(t, 1, 1, portable)
+		g, c := nodes[0], dialLine(t, nodes[0])
+		r := g.Log().AddReader(func(*changelog.Reader, []byte, uint64) {})
+		defer r.Close()
+		go func() {
+			value := strings.Repeat("x", 1<<20)
+			for range values {
+				if _, err := fmt.Fprintf(c, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value); err != nil {
+					return
+				}
+			}
+		}()
+		for end := time.Now().Add(long); g.Log().Last() < limit; time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("the client does not get far")
+			}
+		}
+		time.Sleep(soon)
+		if last := g.Log().Last(); last > limit+8<<20 {
+			t.Errorf("portable=%v: %d bytes of records are not safe", portable, last)
+		}
+		r.Close()
+		if got := c.read("", strings.Repeat("+OK ", values), long); got != strings.Repeat("+OK ", values) {
+			t.Errorf("portable=%v: got %d replies", portable, strings.Count(got, "+OK"))
+		}
+	}
+}
+
+// TestLogIsTheData: copies of shards that are given nothing but the logs' records are equal to
+// them, whatever way commands have gone.
+func TestLogIsTheData(t *testing.T) {
+	t.Setenv("TROUPE_TEST_LOG_DELAY", "1ms")
+	const shards = 6
+	nodes, clients := troupe(t, 2, shards, false)
+	logs := make([]struct {
+		mu      sync.Mutex
+		records []byte
+	}, len(nodes))
+	for i, g := range nodes {
+		r := g.Log().AddReader(func(r *changelog.Reader, records []byte, end uint64) {
+			logs[i].mu.Lock()
+			defer logs[i].mu.Unlock()
+			logs[i].records = append(logs[i].records, records...)
+			r.Commit(end)
+		})
+		defer r.Close()
+	}
+	var commandCount sync.WaitGroup
+	for i := range 8 {
+		commandCount.Go(func() { writeAnything(t.Context(), clients[i%len(clients)], rand.New(rand.NewPCG(1, uint64(i)))) })
+	}
+	commandCount.Wait()
+	sagasEnd(t, nodes)
+	for i, g := range nodes {
+		g.Log().Flush()
+		copies := make([]*keyspace.Keyspace, shards)
+		for n, h := range g.Node.Env.Shards {
+			_, _, seed := h.Engine.KS.Params()
+			copies[n] = h.Engine.KS.NewReplacement(seed)
+			defer copies[n].Close()
+		}
+		apply := func(p *changelog.Part) error {
+			in := keyspace.NewImport(copies[p.Shard], shard.Makers())
+			defer in.Finish()
+			return in.Apply(p.Operations)
+		}
+		prepared := map[changelog.Saga][]changelog.Part{}
+		err := changelog.Each(logs[i].records, func(r *changelog.Record) (err error) {
+			switch r.Kind {
+			case changelog.Changes:
+				return r.Parts(apply)
+			case changelog.Prepared:
+				return r.Parts(func(p *changelog.Part) error {
+					prepared[r.Saga] = append(prepared[r.Saga], *p)
+					return nil
+				})
+			case changelog.Committed:
+				for _, p := range prepared[r.Saga] {
+					err = errors.Join(err, apply(&p))
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for n, h := range g.Node.Env.Shards {
+			done := make(chan string)
+			h.Send(shard.Func(func(e *engine.Engine) { done <- e.KS.Differences(copies[n], 1<<20) }))
+			if how := <-done; how != "" {
+				t.Errorf("node %d, shard %d: %s", i+1, n, how)
+			}
+		}
+	}
+}
+
+// sagas returns how many parts of sagas the shards of a node have.
+func sagas(g *server.Gateway) (n int) {
+	for _, h := range g.Node.Env.Shards {
+		has := make(chan int)
+		h.Send(shard.Func(func(e *engine.Engine) { has <- e.SagaCount() }))
+		n += <-has
+	}
+	return n
+}
+
+// sagasEnd waits until no shard takes part in a saga: they commit behind the reply.
+func sagasEnd(t *testing.T, nodes []*server.Gateway) {
+	for _, g := range nodes {
+		for end := time.Now().Add(long); sagas(g) > 0; time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("a saga does not end")
+			}
+		}
+	}
+}
+
+// writeAnything sends commands that change few keys in many ways. Errors are part of it.
+func writeAnything(ctx context.Context, c *redis.Client, r *rand.Rand) {
+	commands := []string{
+		"SET s%d %d", "INCR n%d", "APPEND s%d x%d", "SETRANGE s%d %d yy", "MSET s%d 1 s%d 2 n%d 3", "DEL s%d l%d h%d", "RENAME s%d s%d", "COPY s%d s%d",
+		"RPUSH l%d a b", "LPUSH l%d %d", "LPOP l%d", "LMOVE l%d l%d LEFT RIGHT", "BLMOVE l%d l%d LEFT LEFT 0.001", "LREM l%d 1 a", "HSET h%d f%d %d",
+		"HDEL h%d f%d", "SADD t%d %d %d", "SPOP t%d", "SMOVE t%d t%d 1", "SUNIONSTORE t%d t%d t%d", "ZADD z%d %d a", "ZUNIONSTORE z%d 2 z%d z%d",
+		"PEXPIRE s%d %d000", "PERSIST s%d", "EVAL script 2 s%d s%d", "EVAL wrong 2 s%d l%d", "SORT l%d ALPHA STORE l%d", "FLUSHDB",
+	}
+	for i := range 1500 {
+		text := commands[r.IntN(len(commands)-min(i%100, 1))]
+		for strings.Contains(text, "%d") {
+			text = strings.Replace(text, "%d", strconv.Itoa(r.IntN(5)), 1)
+		}
+		var args []any
+		for _, w := range strings.Fields(text) {
+			switch w {
+			case "script":
+				w = "redis.call('append',KEYS[1],'s') return redis.call('incr',KEYS[2])"
+			case "wrong":
+				w = "redis.call('set',KEYS[1],'w') redis.call('incr',KEYS[2])"
+			}
+			args = append(args, w)
+		}
+		c.Do(ctx, args...)
+	}
+}

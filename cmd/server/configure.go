@@ -1,0 +1,146 @@
+package server
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator"
+	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// configure makes the node's settings from what it is started with, once its
+// address is known, and sees to it that sessions and shards obey changes.
+func (g *Gateway) configure(cfg *Config, loops int) error {
+	g.Server.SetPorts(g.listeners.clientAddr.Port, g.listeners.clusterModeAddr.Port, cfg.ClusterEnabled)
+	g.Server.Ports.Secure.TLS, g.Server.Ports.ClusterMode.TLS = g.listeners.TLSPort != 0, g.listeners.ClusterModeTLS
+	g.files = g.planFileBudget(cfg, loops)
+	applier := &settingsApplier{Gateway: g, level: cfg.Level, reservedFiles: g.files.reserved()}
+	clients := applier.ClientCapacity(int64(cfg.MaxClients))
+	if clients < 1 {
+		return fmt.Errorf("this process may have %d files open, and needs %d and one for each client: raise `ulimit -n`",
+			openFileLimit(0), applier.reservedFiles)
+	}
+	if clients < int64(cfg.MaxClients) {
+		cfg.Logger.Warn("maxclients is lower than asked for, as each client takes a file: raise `ulimit -n`",
+			"maxclients", clients, "asked", cfg.MaxClients, "files", openFileLimit(0), "needed", int64(cfg.MaxClients)+applier.reservedFiles)
+	}
+	initial := map[string]string{
+		"bind":                 cfg.Bind,
+		"port":                 strconv.Itoa(g.listeners.Port),
+		"slots-port":           strconv.Itoa(g.listeners.clusterModeAddr.Port),
+		"tcp-backlog":          strconv.Itoa(listenBacklog()),
+		"io-threads":           strconv.Itoa(loops),
+		"maxclients":           strconv.FormatInt(clients, 10),
+		"requirepass":          cfg.RequirePass,
+		"aclfile":              cfg.Users.File,
+		"enable-debug-command": cfg.EnableDebug,
+		"maxmemory-policy":     cfg.MaxMemoryPolicy,
+		"save":                 cfg.Dump.Save,
+		"dir":                  cfg.Dump.Dir,
+		"dbfilename":           cmp.Or(cfg.Dump.Name, defaultDumpName),
+	}
+	if g.storage.dir != "" {
+		initial["appendonly"] = "yes"
+	}
+	if cfg.Dump.Sync != "" {
+		initial["appendfsync"] = cfg.Dump.Sync
+	}
+	if cfg.Level != nil {
+		initial["loglevel"] = config.LevelName(cfg.Level.Level())
+	}
+	g.Server.Memory.ContainerLimit = cfg.ContainerMemory
+	maps.Copy(initial, memorySettings(cfg))
+	maps.Copy(initial, cfg.Settings)
+	initial["tls-port"] = strconv.Itoa(g.listeners.TLSPort)
+	store, err := config.New(initial, applier)
+	if err != nil {
+		return err
+	}
+	g.Server.Config = store
+	if g.listeners.TLSPort != 0 || g.listeners.ClusterModeTLS {
+		if g.listeners.certs, err = certs.NewSource(applier.tls, g.log); err != nil {
+			return fmt.Errorf("--%w", err)
+		}
+	}
+	if store.Value("tls-cluster") == "yes" { // MIGRATE speaks TLS then, as in Redis
+		g.Node.Env.Dial = coordinator.DialTLS(func() (*tls.Config, error) { return certs.ClientConfig(store.Value) })
+	}
+	return cfg.Users.apply(g.Server)
+}
+
+// machine is a node to its settings.
+type settingsApplier struct {
+	*Gateway
+	tls           certs.Options
+	level         *slog.LevelVar // nil: the log's level cannot be changed
+	reservedFiles int64          // files that are not for clients
+}
+
+// Clients implements settings.Machine.
+func (a *settingsApplier) ClientCapacity(n int64) int64 {
+	return min(n, openFileLimit(n+a.reservedFiles)-a.reservedFiles)
+}
+
+// Apply implements settings.Machine.
+func (a *settingsApplier) Apply(s *config.Snapshot) {
+	g := a.Gateway
+	if a.level != nil {
+		a.level.Set(s.Level)
+	}
+	for _, setting := range s.Ineffective {
+		g.log.Warn("setting has no effect", "name", setting.Name, "reason", setting.NoEffectReason)
+	}
+	if a.tls = s.TLS; g.listeners.certs != nil {
+		g.listeners.certs.Set(s.TLS)
+	}
+	g.rdb.settings.Store(s.Persistence)
+	g.storage.applySettings(&s.Persistence.Log)
+	s.Limits.DiskFull = g.storage.store != nil && g.storage.store.Full()
+	users, changed := a.loadUsers(s.Users)
+	s.Limits.Users = users
+	if old := g.Server.Limits.Load(); old != nil {
+		s.Limits.FullShards = old.FullShards
+	}
+	if g.Server.Limits.Store(s.Limits); changed {
+		g.Server.UsersChanged()
+	}
+	g.Server.Engine.Store(s.Engine)
+	g.Node.Env.Config.Store(s.Engine)
+	g.Node.Env.Memory.SetLimit(s.Engine.MaxMemory)
+	g.Node.Env.Memory.SetLatencyHook(nil)
+	if threshold, l := s.Limits.Slow.SpikeMillis, &g.Server.Metrics.Latency; threshold > 0 {
+		g.Node.Env.Memory.SetLatencyHook(func(all, longest time.Duration) {
+			l.Record(session.EvictionCycleEvent, all, threshold)
+			l.Record(session.EvictionDelEvent, longest, threshold)
+		})
+	}
+	g.Server.EachShard(func(e *engine.Engine) { e.SetConfig(s.Engine) })
+	g.storage.redisSync.upstream.Changed()
+	g.Server.EvictClients()
+	g.ticks.memory.broadcast(g, false)
+}
+
+// backlog is how many connections may wait to be accepted: Go asks for as many
+// as the system allows.
+func listenBacklog() int {
+	const fallback = 128 // what Go takes where the system does not tell
+	text, err := os.ReadFile("/proc/sys/net/core/somaxconn")
+	if err != nil {
+		return fallback
+	}
+	n, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		return fallback
+	}
+	return n
+}

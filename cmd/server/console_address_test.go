@@ -1,0 +1,38 @@
+package server_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/troupedb/troupe/bench/freeport"
+	"github.com/troupedb/troupe/cmd/server"
+)
+
+// TestConsoleAddressesAreInTheCatalog checks that a node knows the consoles of the others without polling them.
+func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
+	configs := founders(t, 2)
+	ports, err := freeport.Find(len(configs))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range configs {
+		configs[i].Console = server.ConsoleConfig{Port: ports[i], Explicit: true}
+	}
+	nodes, clients := maxIdleChunks(t, configs)
+	for _, g := range nodes {
+		t.Cleanup(g.Stop)
+	}
+	for i, c := range clients {
+		eventually(t, "both nodes", func() bool { return len(nodes[i].Node.Env.Topology.Load().Members) == 2 })
+		for _, n := range status(t, c).Nodes {
+			if want := ports[n.Name[1]-'1']; n.ConsolePort != want {
+				t.Errorf("the console of %s is at port %d, want %d", n.Name, n.ConsolePort, want)
+			}
+		}
+	}
+	origin, other := "http://"+nodes[0].ConsoleAddr().String(), "http://"+nodes[1].ConsoleAddr().String()
+	code, text := fetch(t, "POST", other+"/run", `{"line":"PING"}`, "Origin", origin, "Sec-Fetch-Site", "same-site")
+	if code != http.StatusOK {
+		t.Errorf("the page of one node cannot continue on the other: %d %s", code, text)
+	}
+}

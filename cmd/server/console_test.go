@@ -1,0 +1,187 @@
+package server_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// paged starts a node with a page.
+func paged(t *testing.T, pass string) (g *server.Gateway, base string) {
+	cfg := server.DefaultConfig()
+	cfg.Port, cfg.Loops, cfg.RequirePass, cfg.Logger = 0, 1, pass, slog.New(slog.DiscardHandler)
+	cfg.Console.Port = 9121
+	g, err := server.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(g.Stop)
+	return g, "http://" + g.ConsoleAddr().String()
+}
+
+// fetch returns the status and the text of a reply.
+func fetch(t *testing.T, method, url, body string, headers ...string) (int, string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := 0; i < len(headers); i += 2 {
+		if r.Header.Set(headers[i], headers[i+1]); headers[i] == "Host" {
+			r.Host = headers[i+1]
+		}
+	}
+	got, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer got.Body.Close()
+	text, err := io.ReadAll(got.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return got.StatusCode, string(text)
+}
+
+// TestConsoleCommands: the page may look, and change things only once it was unlocked.
+func TestConsoleCommands(t *testing.T) {
+	_, base := paged(t, "")
+	for _, c := range []struct{ order, want string }{
+		{`{"line":"SET a 1"}`, `"locked":true`},
+		{`{"line":"EVAL \"return redis.call('set','a',1)\" 0"}`, `"locked":true`},
+		{`{"line":"SHUTDOWN"}`, `"locked":true`},
+		{`{"line":"PUBLISH a b"}`, `"locked":true`},
+		{`{"line":"GET a"}`, `"text":"(nil)"`},
+		{`{"line":"set \"a b\" 'c\\'d'","unlocked":true}`, `"value":"OK"`},
+		{`{"words":["get","a b"]}`, `"value":"c'd"`},
+		{`{"line":"*1"}`, `unknown command`},
+		{`{"line":"get \"a"}`, `quotes`},
+		{`{"line":"nonsense"}`, `unknown command`},
+		{`{"line":"config get maxclients"}`, `1) \"maxclients\"`},
+		{`{"line":"BLPOP l 0","unlocked":true}`, `redis-cli`},
+		{`{"line":"SUBSCRIBE c","unlocked":true}`, `redis-cli`},
+		{`{"line":"FLUSHALL","unlocked":true}`, `deletes 1 key`},
+		{`{"line":"FLUSHALL troupe","unlocked":true}`, `"value":"OK"`},
+		{`{"line":"DBSIZE"}`, `"value":0`},
+	} {
+		if _, got := fetch(t, "POST", base+"/run", c.order); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", c.order, got, c.want)
+		}
+	}
+}
+
+// TestConsoleRefusesAllWrites: until the page is unlocked, no command with the flag write runs.
+func TestConsoleRefusesAllWrites(t *testing.T) {
+	g, base := paged(t, "")
+	for _, info := range g.Server.Table.All() {
+		if info.Flags&command.Write == 0 || info.Flags&command.Internal != 0 {
+			continue
+		}
+		words := strings.Split(info.FullName, "|")
+		for len(words) < int(max(info.Spec.Arity, -info.Spec.Arity)) {
+			words = append(words, "1")
+		}
+		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(words, " ")+`"}`); !strings.Contains(got, "this page is read only") {
+			t.Errorf("%v: %s", words, got)
+		}
+	}
+}
+
+// TestConsoleGuard: who may not connect as a client sees no keys either.
+func TestConsoleGuard(t *testing.T) {
+	_, base := paged(t, "")
+	if code, _ := fetch(t, "GET", base+"/view", "", "Host", "evil.example"); code != http.StatusForbidden {
+		t.Errorf("a name that somebody points at this machine: %d", code)
+	}
+	if code, _ := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Origin", "http://evil.example", "Sec-Fetch-Site", "cross-site"); code != http.StatusForbidden {
+		t.Errorf("a command from another page: %d", code)
+	}
+	_, base = paged(t, "secret")
+	for _, path := range []string{"/view", "/live", "/past?step=1", "/log", "/commands"} {
+		if code, _ := fetch(t, "GET", base+path, ""); code != http.StatusUnauthorized {
+			t.Errorf("%s without a login: %d", path, code)
+		}
+	}
+	for _, path := range []string{"/metrics", "/health", "/ready"} { // as Prometheus and Kubernetes ask
+		if code, text := fetch(t, "GET", base+path, ""); code != http.StatusOK {
+			t.Errorf("%s: %d %s", path, code, text)
+		}
+	}
+	if code, _ := fetch(t, "POST", base+"/login", `{"password":"wrong"}`); code != http.StatusForbidden {
+		t.Errorf("a wrong password: %d", code)
+	}
+	_, text := fetch(t, "POST", base+"/login", `{"password":"secret"}`)
+	var in struct{ Token string }
+	if err := json.Unmarshal([]byte(text), &in); err != nil || in.Token == "" {
+		t.Fatalf("%v: %s", err, text)
+	}
+	if code, text := fetch(t, "GET", base+"/view", "", "Authorization", "Bearer "+in.Token); code != http.StatusOK || !strings.Contains(text, "Ready, and still empty") {
+		t.Errorf("logged in: %d %s", code, text)
+	}
+	if _, text := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Authorization", "Bearer "+in.Token); !strings.Contains(text, "(integer) 0") {
+		t.Errorf("logged in: %s", text)
+	}
+	for i := 0; ; i++ {
+		if code, _ := fetch(t, "POST", base+"/login", fmt.Sprintf(`{"password":"%d"}`, i)); code == http.StatusTooManyRequests {
+			break
+		} else if i > 100 {
+			t.Fatal("passwords can be tried without end")
+		}
+	}
+}
+
+// TestHotKeys: who is asked for most is known without anybody's asking, wherever it stands in a pipeline; and so is which
+// key takes long.
+func TestHotKeys(t *testing.T) {
+	g, base := paged(t, "")
+	c := dialLine(t, g)
+	c.send("RPUSH long" + strings.Repeat(" x", 4000))
+	c.read("", ":4000 ", long)
+	look := func(name string, ask func(i int)) {
+		want := `"hot":[{"name":"` + name + `"`
+		for end := time.Now().Add(long); ; {
+			for i := range 300 {
+				ask(i)
+			}
+			if _, text := fetch(t, "GET", base+"/view", ""); strings.Contains(text, want) {
+				return
+			} else if time.Now().After(end) {
+				t.Fatalf("%s is not there: %s", name, text)
+			}
+		}
+	}
+	look("often", func(i int) {
+		c.send(fmt.Sprintf("GET first; GET often; GET k%d; GET often; GET j%d; GET often; GET i%d; GET often", i, i, i))
+		c.read("", strings.Repeat("$-1 ", 8), long)
+	})
+	look("long", func(i int) {
+		c.send(fmt.Sprintf("GET often; LINDEX long 2000; LPOS long y; GET k%d", i))
+		c.read("", "$-1 $1 x $-1 $-1 ", long)
+	})
+}
+
+// TestNames: which names take the memory is known after one walk, exactly.
+func TestNames(t *testing.T) {
+	g, base := paged(t, "")
+	c := dialLine(t, g)
+	for i := range 1000 {
+		c.send(fmt.Sprintf("SET user:%d 1; RPUSH queue:%d a", i, i))
+		c.read("", "+OK :1 ", long)
+	}
+	want := `"patterns":[{"name":"queue:*","keys":1000,`
+	for end := time.Now().Add(long); ; time.Sleep(time.Millisecond) {
+		if _, text := fetch(t, "GET", base+"/names", ""); strings.Contains(text, want) && strings.Contains(text, `{"name":"user:*","keys":1000,`) {
+			return
+		} else if time.Now().After(end) {
+			t.Fatalf("got %s", text)
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// ContainerMemoryLimit returns the memory limit of the process's control group (version 1 or 2) in bytes, or 0 if there
+// is none.
+func ContainerMemoryLimit() (int64, error) {
+	limit, err := memlimit.FromCgroup()
+	switch {
+	case errors.Is(err, memlimit.ErrNoLimit), errors.Is(err, memlimit.ErrNoCgroup), errors.Is(err, memlimit.ErrCgroupsNotSupported):
+		return 0, nil
+	case err != nil:
+		return 0, fmt.Errorf("read the memory limit of the control group: %w", err)
+	}
+	return int64(min(limit, math.MaxInt64)), nil
+}
+
+// How a container's memory is divided by default. What is not given to data is headroom for overhead, fragmentation and
+// garbage on Go's heap.
+const (
+	containerDataPercent = 70
+	// minContainerHeadroom covers the overhead that does not depend on the amount of data: the program itself and the
+	// replication backlog. In a very small container, data still gets minContainerDataPercent.
+	minContainerHeadroom    = 128 << 20
+	minContainerDataPercent = 25
+	containerClientsPercent = 10
+)
+
+// memorySettings returns the initial values of maxmemory and, if it is derived too, of maxmemory-clients. An explicit
+// maxmemory, including 0, takes precedence over the container's limit.
+func memorySettings(cfg *Config) map[string]string {
+	limit := cfg.ContainerMemory
+	switch {
+	case cfg.MaxMemory != "":
+		return map[string]string{"maxmemory": cfg.MaxMemory}
+	case limit == 0:
+		return nil
+	}
+	percent := limit / 100
+	data := max(min(percent*containerDataPercent, limit-minContainerHeadroom), percent*minContainerDataPercent)
+	cfg.Logger.Info("maxmemory is derived from the container's memory limit", "maxmemory", data, "container_limit", limit)
+	return map[string]string{
+		"maxmemory":         strconv.FormatInt(data, 10),
+		"maxmemory-clients": strconv.FormatInt(percent*containerClientsPercent, 10),
+	}
+}

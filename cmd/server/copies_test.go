@@ -1,0 +1,214 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/coordinator/placement"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// copies makes a cluster keep so many copies, and waits until they are there.
+func copies(t testing.TB, nodes []*server.Gateway, n int) {
+	t.Helper()
+	catalog := nodes[0].Server.Cluster.(interface {
+		SetSettings(ctx context.Context, pairs ...string) error
+	})
+	if err := catalog.SetSettings(t.Context(), "copies", fmt.Sprint(n)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "each node has its copies", func() bool {
+		d := nodes[0].Node.Env.Topology.Load()
+		for i := range d.Members {
+			if d.Members[i].InSync[n-2].Member == 0 {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// atRest waits until a node has its share of the shards, and has got no new directory for a second.
+func atRest(t testing.TB, g *server.Gateway) {
+	t.Helper()
+	var last *topology.Topology
+	var since time.Time
+	eventually(t, "the shards are spread", func() bool {
+		d, own := g.Node.Env.Topology.Load(), 0
+		if d != last {
+			last, since = d, time.Now()
+		}
+		for i := range d.Assignments {
+			if d.IsLocal(i) {
+				own++
+			}
+		}
+		return own == len(d.Assignments)/len(d.Members) && time.Since(since) > time.Second
+	})
+}
+
+// change changes all kinds of keys, on all nodes, some of them in transactions.
+func change(t testing.TB, c *redis.Client, seed uint64, times int) {
+	r, ctx := rand.New(rand.NewPCG(seed, 5)), t.Context()
+	for i := range times {
+		k, v := r.IntN(300), r.IntN(1000)
+		lines := [][]any{
+			{"SET", fmt.Sprint("s", k), v}, {"SET", fmt.Sprint("e", k), v, "PX", 1 + v/10}, {"HSET", fmt.Sprint("h", k%7), v, i},
+			{"RPUSH", fmt.Sprint("l", k%7), v}, {"LPOP", fmt.Sprint("l", k%7)}, {"ZADD", fmt.Sprint("z", k%7), v, k}, {"DEL", fmt.Sprint("s", k)},
+			{"MSET", fmt.Sprint("a", k), v, fmt.Sprint("b", k), v, fmt.Sprint("c", k), v}, {"LMOVE", fmt.Sprint("l", k%7), fmt.Sprint("l", v%7), "LEFT", "RIGHT"},
+			{"XADD", fmt.Sprint("x", k%7), "*", "f", v}, {"RENAME", fmt.Sprint("a", k), fmt.Sprint("b", v%300)},
+		}
+		_ = c.Do(ctx, lines[r.IntN(len(lines))]...).Err() // some keys are missing
+	}
+}
+
+// TestCopiesCountAsMemory: what a node has of others counts towards its maxmemory.
+func TestCopiesCountAsMemory(t *testing.T) {
+	nodes, clients := members(t, 2)
+	copies(t, nodes, 2)
+	const keys, size = 4000, 1000
+	for i := range keys {
+		if err := clients[0].Set(t.Context(), fmt.Sprint("k", i), make([]byte, size), 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all := func() (n int64) {
+		for _, g := range nodes {
+			m := g.Node.Env.Memory
+			if n += m.Replicas.Load(); m.Used() < m.Replicas.Load() {
+				t.Error("the copies do not count")
+			}
+		}
+		return n
+	}
+	eventually(t, "each key counts as a copy", func() bool { return all() >= keys*size })
+	expect(t, clients[0], "OK", "FLUSHALL")
+	eventually(t, "none does", func() bool { return all() < keys*size/10 })
+}
+
+// TestCopiesNeedRoom: a copy is made only where it fits, and given up once it has outgrown that. Its owner goes on.
+func TestCopiesNeedRoom(t *testing.T) {
+	nodes, clients := members(t, 3)
+	const mb = 1 << 20
+	c, d := clients[0], nodes[0].Node.Env.Topology.Load()
+	eventually(t, "the shards are spread", func() bool {
+		var owned [4]int
+		d = nodes[0].Node.Env.Topology.Load()
+		for _, a := range d.Assignments {
+			owned[a.Primary]++
+		}
+		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
+	})
+	next := placement.Replicas(d.Members, d.Self, 1)[0]
+	partner := nodes[slices.IndexFunc(nodes, func(g *server.Gateway) bool { return g.Node.Env.Topology.Load().Self == next })].Node.Env.Memory
+	key := func(of topology.MemberNumber, i int) string {
+		for tag := 0; ; tag++ {
+			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Node.Env.ShardOf([]byte(k))].Primary == of {
+				return k
+			}
+		}
+	}
+	write := func(of topology.MemberNumber, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
+	copied := func(n topology.MemberNumber) bool {
+		return nodes[0].Node.Env.Topology.Load().Member(n).InSync[0].Member != 0
+	}
+	expect(t, c, "OK", "CONFIG", "SET", "copies", 1, "maxmemory", partner.Used()+160*mb)
+	eventually(t, "there are no copies", func() bool { return !copied(d.Self) && !copied(next) })
+	for i := range 100 {
+		write(d.Self, i)
+		write(next, i)
+	}
+	expect(t, c, "OK", "CONFIG", "SET", "copies", 2)
+	eventually(t, "the partner's own copy is made", func() bool { return copied(next) })
+	if copied(d.Self) || partner.Replicas.Load() > mb {
+		t.Fatalf("a copy of %d bytes is made where there is no room", partner.Replicas.Load())
+	}
+	keys := 100
+	for ; keys > 10; keys-- {
+		expect(t, c, "1", "DEL", key(d.Self, keys-1))
+	}
+	eventually(t, "it is made where there is room", func() bool { return copied(d.Self) })
+	eventually(t, "it is given up", func() bool {
+		if keys < 140 {
+			write(d.Self, keys)
+			keys++
+		}
+		return !copied(d.Self)
+	})
+	eventually(t, "it is freed", func() bool { return partner.Replicas.Load() < mb })
+	write(d.Self, 0)
+	write(next, 0)
+}
+
+// TestDeposedHearsFirst: a node that has stood still learns of its takeover before its heir does. That it closes its shards must not reach the heir's copy.
+func TestDeposedHearsFirst(t *testing.T) {
+	nodes, _ := members(t, 2)
+	copies(t, nodes, 2)
+	owner, heir := nodes[0], nodes[1]
+	atRest(t, owner) // as calls of Follow must not overlap
+	before := owner.Node.Env.Topology.Load()
+	d := *before
+	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
+	d.LocalMember().IncarnationID, d.LocalMember().Incarnation = d.LastIncarnationID+1, 0
+	for i := range d.Assignments {
+		d.Assignments[i].Primary = heir.Node.Env.Topology.Load().Self
+	}
+	owner.ApplyTopology(&d)
+	for _, h := range owner.Node.Env.Shards {
+		h.Call(func(*engine.Engine) {})
+	}
+	owner.Log().Flush()
+	time.Sleep(100 * time.Millisecond) // for what must not come
+	has, err := heir.TakeCopy(before.LocalMember().IncarnationID)
+	if err != nil || has == nil {
+		t.Fatal("there is no copy: ", err)
+	}
+	defer has.Close()
+	if len(has.Shards) == 0 {
+		t.Error("the copy has no shards")
+	}
+}
+
+// TestCopies: after any load each node's partner has its shards exactly.
+func TestCopies(t *testing.T) {
+	nodes, clients := members(t, 2)
+	change(t, clients[0], 1, 500)
+	copies(t, nodes, 2)
+	var all sync.WaitGroup
+	for i := range 4 {
+		all.Go(func() { change(t, clients[i%2], uint64(i+2), 1500) })
+	}
+	all.Wait()
+	time.Sleep(200 * time.Millisecond) // keys go on to expire
+	d := nodes[0].Node.Env.Topology.Load()
+	for i, g := range nodes {
+		eventually(t, "the log is safe", func() bool {
+			g.Log().Flush()
+			return g.Log().Committed() == g.Log().Last()
+		})
+		has, err := nodes[1-i].TakeCopy(d.Members[i].IncarnationID)
+		if err != nil || has == nil {
+			t.Fatal("there is no copy: ", err)
+		}
+		for n, h := range g.Node.Env.Shards {
+			if d.Assignments[n].Primary != d.Members[i].Number {
+				continue
+			}
+			h.Call(func(e *engine.Engine) {
+				if how := e.KS.Differences(has.Shards[n].KS, math.MaxInt); how != "" || e.KS.Len(0) == 0 {
+					t.Errorf("node %d, shard %d: %s", i+1, n, how)
+				}
+			})
+		}
+		has.Close()
+	}
+}

@@ -1,0 +1,84 @@
+package server_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// TestCallsAreSentWhole: a command on several keys, or a script, whose keys are all on one
+// other node is carried out there in one step. What cannot be is done as a saga, once.
+func TestCallsAreSentWhole(t *testing.T) {
+	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+		const incr = "return redis.call('INCR', KEYS[1])"
+		at := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte("limiter")))
+		owner := at % len(nodes)
+		commands := func() uint64 {
+			h := nodes[owner].Node.Env.Shards[at]
+			for !h.Mailbox.TryLockSpin() {
+			}
+			defer h.Mailbox.Unlock()
+			return h.Engine.Commands
+		}
+		other := 0
+		for key := "x"; ; key += "x" { // on another node than the limiter
+			if shard := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte(key))); shard%len(nodes) != owner {
+				expect(t, clients[0], "OK", "SET", key, 0)
+				for i, c := range clients {
+					// A script finds a key that it has not named, on another node.
+					expect(t, c, fmt.Sprint(i+1), "EVAL", "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])", 1, "limiter", key)
+					other++
+				}
+				break
+			}
+		}
+		for i, c := range clients {
+			before := commands()
+			expect(t, c, fmt.Sprint(other+i+1), "EVAL", incr, 1, "limiter")
+			if ran := commands() - before; ran != 1 {
+				t.Errorf("a script with one command at node %d has run %d at its key's shard", i+1, ran)
+			}
+			expect(t, c, "OK", "MSET", "{limiter}a", i, "{limiter}b", i)
+			expect(t, c, fmt.Sprintf("[%d %d nil]", i, i), "EVAL", "return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2]), 'nil'}", 2, "{limiter}a", "{limiter}b")
+			expect(t, c, "1", "RPUSH", "{limiter}queue", i)
+			expect(t, c, fmt.Sprint(i), "RPOPLPUSH", "{limiter}queue", "{limiter}done")
+			// The connection's own commands need the node that it is at.
+			expect(t, c, fmt.Sprint(10*i+1), "EVAL", "redis.call('PUBLISH', 'news', 'x') return redis.call('INCRBY', KEYS[1], ARGV[1])", 1, fmt.Sprint("{limiter}", i), 10*i+1)
+			expect(t, c, "ERR numkeys should be greater than 0", "SINTERCARD", "x", "{limiter}a")
+		}
+		body := "return redis.call('INCR', KEYS[1]) + 0"
+		expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
+		for i, c := range clients {
+			expect(t, c, fmt.Sprint(other+len(clients)+i+1), "EVALSHA", sha(body), 1, "limiter")
+		}
+	})
+}
+
+// TestCallsAreCountedWhereTheClientIs: INFO has what a script or a transaction has called and what has failed there, whichever
+// node has run it.
+func TestCallsAreCountedWhereTheClientIs(t *testing.T) {
+	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+		expect(t, clients[0], "OK", "CONFIG", "RESETSTAT")
+		for _, key := range keysOn(nodes, 0) {
+			expect(t, clients[0], "OK", "EVAL", "redis.call('SET', KEYS[1], 'a') redis.pcall('INCR', KEYS[1]) return redis.call('SET', KEYS[1], 'b')", 1, key)
+			w := dialWire(t, nodes[0])
+			w.send("MULTI", "GET "+key, "LPOP "+key, "EXEC", "PING")
+			w.expect("+OK", "+QUEUED", "+QUEUED", "b -WRONGTYPE Operation against a key holding the wrong kind of value", "+PONG")
+		}
+		counted := regexp.MustCompile(`(?s)cmdstat_incr:calls=3,\S*failed_calls=3.*cmdstat_lpop:calls=3,\S*failed_calls=3.*cmdstat_set:calls=6,` +
+			`.*errorstat_ERR:count=3.*errorstat_WRONGTYPE:count=3`)
+		for i, c := range clients {
+			lines := splitLines(do(t, c, "INFO", "commandstats", "errorstats"))
+			slices.Sort(lines)
+			if got := strings.Join(lines, "\n"); i == 0 && !counted.MatchString(got) || i > 0 && strings.Contains(got, "cmdstat_set") {
+				t.Errorf("node %d:\n%s", i+1, got)
+			}
+		}
+	})
+}

@@ -1,0 +1,198 @@
+package server_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/bench/conformance/target"
+)
+
+// values makes commands that give a key a random value of each type.
+func values(r *rand.Rand) (all [][]any) {
+	text := func() string {
+		switch r.IntN(5) {
+		case 0:
+			return fmt.Sprint(r.Int64N(1<<r.IntN(62)) - 1<<r.IntN(40))
+		case 1:
+			return strings.Repeat(string(rune('a'+r.IntN(26))), r.IntN(300))
+		case 2:
+			b := make([]byte, r.IntN(70))
+			for i := range b {
+				b[i] = byte(r.IntN(256))
+			}
+			return string(b)
+		}
+		return fmt.Sprint("element ", r.IntN(1000))
+	}
+	all = [][]any{{"SET", "string", text()}, {"SET", "long", strings.Repeat(text()+" ", r.IntN(20000))}}
+	add := func(key, command string, most int, element func() []any) {
+		args := []any{command, key}
+		for range 1 + r.IntN(most) {
+			args = append(args, element()...)
+		}
+		all = append(all, args)
+	}
+	one := func() []any { return []any{text()} }
+	number := func() []any { return []any{r.IntN(1 << (1 + r.IntN(40)))} }
+	pair := func() []any { return []any{text(), text()} }
+	scored := func() []any { return []any{float64(r.IntN(1000)) / float64(1+r.IntN(8)), text()} }
+	for _, most := range []int{10, 700, 5000} {
+		size := fmt.Sprint(most)
+		add("list of "+size, "RPUSH", most, one)
+		add("set of "+size, "SADD", most, one)
+		add("integers "+size, "SADD", most, number)
+		add("hash of "+size, "HSET", most, pair)
+		add("zset of "+size, "ZADD", most, scored)
+	}
+	add("stream", "XADD", 40, pair)
+	stream := &all[len(all)-1]
+	*stream = append([]any{"XADD", "stream", fmt.Sprint(r.Uint64(), "-", r.Uint64())}, (*stream)[2:]...)
+	return all
+}
+
+// beside starts three nodes, one of which is used, and a redis-server.
+func beside(t *testing.T) (troupes, redises *redis.Client) {
+	t.Helper()
+	real := target.StartRedis(t, "--enable-debug-command", "yes")
+	_, clients := troupe(t, 3, 16, false)
+	redises = redis.NewClient(&redis.Options{Addr: real.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: memberPatience})
+	t.Cleanup(func() { redises.Close() })
+	return clients[0], redises
+}
+
+// TestPayloadsAreExchanged: a redis-server takes our payloads, and we take its, for the same values in the same encodings.
+func TestPayloadsAreExchanged(t *testing.T) {
+	ours, theirs := beside(t)
+	ctx := t.Context()
+	restore := func(from *redis.Client, key string, to *redis.Client, as string) {
+		t.Helper()
+		payload, err := from.Dump(ctx, key).Result()
+		if err != nil {
+			t.Fatal(key, err)
+		}
+		if err := to.RestoreReplace(ctx, as, 0, payload).Err(); err != nil {
+			t.Errorf("%s: %v\n%.300q", key, err, payload)
+		}
+	}
+	for seed := range uint64(8) {
+		for _, command := range values(rand.New(rand.NewPCG(seed, 1))) {
+			key := command[1].(string)
+			for _, c := range []*redis.Client{ours, theirs} {
+				if err := c.Do(ctx, "DEL", key).Err(); err != nil {
+					t.Fatal(err)
+				}
+				if err := c.Do(ctx, command...).Err(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			restore(ours, key, theirs, "ours")
+			restore(theirs, key, ours, "theirs")
+			restore(ours, "theirs", theirs, "back")
+			digests, err := theirs.Do(ctx, "DEBUG", "DIGEST-VALUE", key, "ours", "back").StringSlice()
+			if err != nil || digests[0] != digests[1] || digests[0] != digests[2] {
+				t.Errorf("seed %d, %s: the values differ: %v, %v", seed, key, digests, err)
+			}
+			want := theirs.ObjectEncoding(ctx, key).Val()
+			if a, b := theirs.ObjectEncoding(ctx, "ours").Val(), ours.ObjectEncoding(ctx, "theirs").Val(); a != want || b != want {
+				t.Errorf("seed %d, %s is a %s, of our payload a %s, of theirs a %s", seed, key, want, a, b)
+			}
+		}
+	}
+}
+
+// TestMigrate: keys move to a redis-server and back, with their time to live.
+func TestMigrate(t *testing.T) {
+	ours, theirs := beside(t)
+	ctx := t.Context()
+	all := values(rand.New(rand.NewPCG(7, 7)))
+	keys := []any{}
+	for _, command := range all {
+		if err := ours.Do(ctx, command...).Err(); err != nil {
+			t.Fatal(err)
+		}
+		keys = append(keys, command[1])
+	}
+	ours.PExpire(ctx, "string", time.Hour)
+	move := func(from, to *redis.Client, options ...any) error {
+		host, port, _ := net.SplitHostPort(to.Options().Addr)
+		return from.Do(ctx, append(append([]any{"MIGRATE", host, port, "", 0, 5000}, options...), append([]any{"KEYS"}, keys...)...)...).Err()
+	}
+	count := func(c *redis.Client, want int) {
+		t.Helper()
+		if n := c.DBSize(ctx).Val(); n != int64(want) {
+			t.Errorf("%d keys, want %d", n, want)
+		}
+	}
+	if err := move(ours, theirs, "COPY"); err != nil {
+		t.Fatal(err)
+	}
+	count(ours, len(all))
+	count(theirs, len(all))
+	if err := move(ours, theirs); err == nil || !strings.Contains(err.Error(), "Target instance replied with error: BUSYKEY") {
+		t.Error(err)
+	}
+	count(ours, len(all))
+	if err := move(ours, theirs, "AUTH", "secret", "REPLACE"); err == nil || !strings.Contains(err.Error(), "Target instance replied with error") {
+		t.Error(err)
+	}
+	count(ours, len(all))
+	if err := move(ours, theirs, "REPLACE"); err != nil {
+		t.Error(err)
+	}
+	count(ours, 0)
+	before := theirs.Do(ctx, append([]any{"DEBUG", "DIGEST-VALUE"}, keys...)...).String()
+	if err := move(theirs, ours); err != nil {
+		t.Fatal(err)
+	}
+	count(theirs, 0)
+	if ttl := ours.PTTL(ctx, "string").Val(); ttl < 59*time.Minute || ttl > time.Hour {
+		t.Errorf("%v are left of an hour", ttl)
+	}
+	if err := move(ours, theirs); err != nil {
+		t.Fatal(err)
+	}
+	if after := theirs.Do(ctx, append([]any{"DEBUG", "DIGEST-VALUE"}, keys...)...).String(); after != before {
+		t.Errorf("the values have changed:\n%s\n%s", before, after)
+	}
+}
+
+// TestMigrateKeepsOthersServed: while the target is silent, its key waits and the node serves all others.
+func TestMigrateKeepsOthersServed(t *testing.T) {
+	_, clients := troupe(t, 1, 1, false)
+	ours, ctx := clients[0], t.Context()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	ours.MSet(ctx, "a", 1, "b", 2)
+	host, port, _ := net.SplitHostPort(silent.Addr().String())
+	moved := make(chan error)
+	go func() { moved <- ours.Do(ctx, "MIGRATE", host, port, "a", 0, 60000).Err() }()
+	conn, err := silent.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := ours.Get(ctx, "b").Val(); got != "2" {
+		t.Errorf("b is %q", got)
+	}
+	read := make(chan string)
+	go func() { read <- ours.Get(ctx, "a").Val() }()
+	select {
+	case got := <-read:
+		t.Errorf("a was %q while it moved", got)
+	case <-time.After(20 * time.Millisecond):
+	}
+	conn.Close()
+	if err := <-moved; err == nil || !strings.HasPrefix(err.Error(), "IOERR") {
+		t.Error(err)
+	}
+	if got := <-read; got != "1" {
+		t.Errorf("a is %q", got)
+	}
+}

@@ -1,0 +1,422 @@
+package server_test
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/config"
+)
+
+// told is what a node has told a person.
+type told struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func (w *told) say(what string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lines = append(w.lines, what)
+}
+
+func (w *told) text() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return strings.Join(w.lines, "\n")
+}
+
+// keeping is the configuration of a node that keeps its keys in a folder.
+func keeping(dir string, told *told) server.Config {
+	cfg := server.DefaultConfig()
+	cfg.Port, cfg.PortExplicit, cfg.Logger, cfg.Notify = 0, true, slog.New(slog.DiscardHandler), told.say
+	cfg.Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb", Save: config.DefaultSave, Load: true}
+	return cfg
+}
+
+func clientOf(t *testing.T, g *server.Gateway) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func startNode(t *testing.T, cfg server.Config) (*server.Gateway, *redis.Client) {
+	t.Helper()
+	g, err := server.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g, clientOf(t, g)
+}
+
+// end ends a node as Ctrl-C does.
+func end(g *server.Gateway) {
+	g.Shutdown(false)
+	<-g.Done()
+	g.Stop()
+}
+
+// TestKeysSurvive: what a node had that was alone the next one has in the same folder, with another number of shards too.
+func TestKeysSurvive(t *testing.T) {
+	dir, said := t.TempDir(), &told{}
+	cfg := keeping(dir, said)
+	g, c := startNode(t, cfg)
+	const keys = 500
+	for i := range keys {
+		c.Set(t.Context(), fmt.Sprint("k", i), i, 0)
+	}
+	c.HSet(t.Context(), "h", "f", "v")
+	end(g)
+	cfg.Shards = 5
+	g, c = startNode(t, cfg)
+	defer end(g)
+	for i := range keys {
+		if got := c.Get(t.Context(), fmt.Sprint("k", i)).Val(); got != fmt.Sprint(i) {
+			t.Fatalf("k%d is %q", i, got)
+		}
+	}
+	if n := c.DBSize(t.Context()).Val(); n != keys+1 || c.HGet(t.Context(), "h", "f").Val() != "v" {
+		t.Errorf("%d keys", n)
+	}
+	for _, want := range []string{"Saved 501 keys to dump.rdb.", "Loaded 501 keys from dump.rdb."} {
+		if !strings.Contains(said.text(), want) {
+			t.Errorf("nobody was told %q but\n%s", want, said.text())
+		}
+	}
+}
+
+// TestForeignFile: a file that the node has not read stays as it is. The keys go to another one.
+func TestForeignFile(t *testing.T) {
+	for name, appears := range map[string]func(path string){
+		"appeared": func(path string) { os.WriteFile(path, []byte("mine"), 0o600) },
+		"changed": func(path string) {
+			os.Remove(path)
+			os.WriteFile(path, []byte("mine"), 0o600)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, said := t.TempDir(), &told{}
+			path := filepath.Join(dir, "dump.rdb")
+			g, c := startNode(t, keeping(dir, said))
+			c.Set(t.Context(), "a", 1, 0)
+			if name == "changed" {
+				end(g)
+				g, _ = startNode(t, keeping(dir, said))
+			}
+			appears(path)
+			end(g)
+			if text, err := os.ReadFile(path); string(text) != "mine" {
+				t.Errorf("the file is %q, %v", text, err)
+			}
+			if !strings.Contains(said.text(), "Saved 1 key to dump-1.rdb.") {
+				t.Errorf("told: %s", said.text())
+			}
+			if err := os.Rename(filepath.Join(dir, "dump-1.rdb"), path); err != nil {
+				t.Fatal(err)
+			}
+			g, c = startNode(t, keeping(dir, said))
+			defer end(g)
+			if got := c.Get(t.Context(), "a").Val(); got != "1" {
+				t.Errorf("a is %q", got)
+			}
+		})
+	}
+}
+
+// TestUnreadable: a node does not start beside data that it cannot read, names the ways on, and changes nothing.
+func TestUnreadable(t *testing.T) {
+	for name, put := range map[string]func(dir string) error{
+		"foreign": func(dir string) error {
+			return os.WriteFile(filepath.Join(dir, "dump.rdb"), []byte("REDIS0010 no"), 0o600)
+		},
+		"aof": func(dir string) error { return os.Mkdir(filepath.Join(dir, "appendonlydir"), 0o700) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			if err := put(dir); err != nil {
+				t.Fatal(err)
+			}
+			g, err := server.Start(keeping(dir, &told{}))
+			if err == nil {
+				g.Stop()
+				t.Fatal("it starts")
+			}
+			if !strings.Contains(err.Error(), "Start in another folder") || !strings.Contains(err.Error(), dir) {
+				t.Error(err)
+			}
+			cfg := keeping(dir, &told{})
+			cfg.Dump.Save, cfg.Dump.Load = "", false
+			if g, err = server.Start(cfg); err != nil {
+				t.Fatal(err)
+			}
+			end(g)
+			if files, _ := os.ReadDir(dir); len(files) != 1 {
+				t.Errorf("%d files", len(files))
+			}
+		})
+	}
+}
+
+// TestCannotSave: a node that cannot save its keys goes on with all of them, and ends if it is told to once more.
+func TestCannotSave(t *testing.T) {
+	dir, said := filepath.Join(t.TempDir(), "gone"), &told{}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	g, c := startNode(t, keeping(dir, said))
+	c.Set(t.Context(), "a", 1, 0)
+	if err := os.Remove(dir); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Do(t.Context(), "SHUTDOWN").Err(); err == nil || err.Error() != "ERR Errors trying to SHUTDOWN. Check logs." {
+		t.Errorf("SHUTDOWN: %v", err)
+	}
+	if got := c.Incr(t.Context(), "a").Val(); got != 2 {
+		t.Errorf("a is %d", got)
+	}
+	if !strings.Contains(said.text(), "goes on") {
+		t.Errorf("told: %s", said.text())
+	}
+	if g.ShutdownElapsed() == 0 {
+		t.Error("another Ctrl-C would not end it")
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	end(g)
+	if !strings.Contains(said.text(), "Saved 1 key to dump.rdb.") {
+		t.Errorf("told: %s", said.text())
+	}
+}
+
+// TestLastNodeKeeps: nodes of a cluster that all end at once leave one file with all keys, and the next cluster has them.
+func TestLastNodeKeeps(t *testing.T) {
+	t.Parallel() // it waits more than it works
+	dir, said := t.TempDir(), &told{}
+	begin := func() (nodes []*server.Gateway, clients []*redis.Client) {
+		configs := founders(t, 3)
+		for i := range configs {
+			configs[i].Dump, configs[i].Notify = keeping(dir, said).Dump, said.say
+		}
+		return maxIdleChunks(t, configs)
+	}
+	nodes, clients := begin()
+	const keys = 300
+	for i := range keys {
+		if err := clients[i%3].Set(t.Context(), fmt.Sprint("k", i), i, 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "shards everywhere", func() bool {
+		st := status(t, clients[0])
+		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
+	})
+	var ended sync.WaitGroup
+	for _, g := range nodes {
+		ended.Go(func() { end(g) })
+	}
+	ended.Wait()
+	if !strings.Contains(said.text(), "Saved 300 keys to dump.rdb.") {
+		t.Fatalf("told: %s", said.text())
+	}
+	nodes, clients = begin()
+	for _, c := range clients {
+		if n := c.DBSize(t.Context()).Val(); n != keys {
+			t.Errorf("%d keys", n)
+		}
+	}
+	for _, g := range nodes { // one after the other
+		end(g)
+	}
+	if files, _ := os.ReadDir(dir); len(files) != 1 {
+		t.Errorf("%d files: %s", len(files), said.text())
+	}
+}
+
+// saved returns the keys of a file, as a node that begins with it has them.
+func saved(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	g, c := startNode(t, keeping(dir, &told{}))
+	defer g.Stop()
+	all := map[string]string{}
+	for iter := c.Scan(t.Context(), 0, "*", 1000).Iterator(); iter.Next(t.Context()); {
+		all[iter.Val()] = c.Get(t.Context(), iter.Val()).Val()
+	}
+	return all
+}
+
+// TestSaveOfCluster: the node that is asked writes one file with the keys of all nodes, while clients write. Each shard is
+// there as it was at one moment.
+func TestSaveOfCluster(t *testing.T) {
+	configs, dir := founders(t, 3), t.TempDir()
+	configs[1].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
+	nodes, clients := maxIdleChunks(t, configs)
+	for _, g := range nodes {
+		defer g.Stop()
+	}
+	eventually(t, "shards everywhere", func() bool {
+		st := status(t, clients[0])
+		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
+	})
+	const keys = 3000
+	pipe := clients[0].Pipeline()
+	for i := range keys {
+		pipe.Set(t.Context(), fmt.Sprint("k", i), i, 0)
+	}
+	if _, err := pipe.Exec(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	// Two keys of one shard always have the same value.
+	var writers sync.WaitGroup
+	over := make(chan struct{})
+	for i := range 8 {
+		writers.Go(func() {
+			for n := 0; ; n++ {
+				select {
+				case <-over:
+					return
+				default:
+					clients[i%3].MSet(t.Context(), fmt.Sprintf("{%d}a", i), n, fmt.Sprintf("{%d}b", i), n)
+				}
+			}
+		})
+	}
+	if err := clients[1].Save(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	background := func(want string, do func(c redis.Cmdable) *redis.StatusCmd) {
+		t.Helper()
+		var got *redis.StatusCmd
+		eventually(t, "the end of a save", func() bool {
+			got = do(clients[1])
+			return got.Err() == nil || got.Err().Error() != "ERR Background save already in progress"
+		})
+		if got.Val() != want {
+			t.Errorf("BGSAVE: %v", got)
+		}
+	}
+	background("Background saving started", func(c redis.Cmdable) *redis.StatusCmd { return c.BgSave(t.Context()) })
+	background("Background saving scheduled", func(c redis.Cmdable) (got *redis.StatusCmd) {
+		_, _ = c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+			got = p.BgSave(t.Context())
+			return nil
+		})
+		return got
+	})
+	background("OK", func(c redis.Cmdable) *redis.StatusCmd { return c.Save(t.Context()) })
+	close(over)
+	writers.Wait()
+	if at := clients[2].LastSave(t.Context()).Val(); time.Since(time.Unix(at, 0)) > time.Minute {
+		t.Errorf("LASTSAVE at another node: %d", at)
+	}
+	all := saved(t, dir)
+	for i := range keys {
+		if got := all[fmt.Sprint("k", i)]; got != fmt.Sprint(i) {
+			t.Fatalf("k%d is %q", i, got)
+		}
+	}
+	for i := range 8 {
+		if a, b := all[fmt.Sprintf("{%d}a", i)], all[fmt.Sprintf("{%d}b", i)]; a != b {
+			t.Errorf("half a command was saved: %q and %q", a, b)
+		}
+	}
+}
+
+// TestSavePoints: keys are saved once so much has changed. While that fails writes are refused.
+func TestSavePoints(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "keys")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	cfg := keeping(dir, &told{})
+	cfg.Dump.Save = "1 3"
+	g, c := startNode(t, cfg)
+	defer g.Stop()
+	info := func(field string) string {
+		_, text, _ := strings.Cut(c.Info(t.Context(), "persistence").Val(), field+":")
+		text, _, _ = strings.Cut(text, "\r\n")
+		return text
+	}
+	for i := range 3 {
+		c.Set(t.Context(), fmt.Sprint("k", i), i, 0)
+	}
+	eventually(t, "a save", func() bool { return info("rdb_saves") == "1" })
+	if n := info("rdb_changes_since_last_save"); n != "0" {
+		t.Errorf("%s changes since then", n)
+	}
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	var err error
+	eventually(t, "a save that fails", func() bool {
+		err = c.Incr(t.Context(), "n").Err()
+		return err != nil
+	})
+	if !strings.HasPrefix(err.Error(), "MISCONF ") || info("rdb_last_bgsave_status") != "err" || c.Get(t.Context(), "k1").Val() != "1" {
+		t.Error(err)
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "writes again", func() bool { return c.Incr(t.Context(), "n").Err() == nil })
+}
+
+// TestShutdownSave: a node that is told to save first writes the keys of all nodes, and hands its own over.
+func TestShutdownSave(t *testing.T) {
+	configs, dir := founders(t, 2), t.TempDir()
+	configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
+	nodes, clients := maxIdleChunks(t, configs)
+	defer nodes[1].Stop()
+	for i := range 50 {
+		clients[1].Set(t.Context(), fmt.Sprint("k", i), i, 0)
+	}
+	go clients[0].Do(t.Context(), "SHUTDOWN", "SAVE")
+	<-nodes[0].Done()
+	nodes[0].Stop()
+	if n := clients[1].DBSize(t.Context()).Val(); n != 50 {
+		t.Errorf("%d keys are left", n)
+	}
+	if n := len(saved(t, dir)); n != 50 {
+		t.Errorf("%d keys were saved", n)
+	}
+}
+
+// TestLostShardsAreNotForgotten: a cluster that has lost shards with a node does not replace the file that has them, and
+// goes on with the others.
+func TestLostShardsAreNotForgotten(t *testing.T) {
+	t.Parallel() // it waits more than it works
+	configs, dir, said := founders(t, 2), t.TempDir(), &told{}
+	for i := range configs {
+		configs[i].Dump, configs[i].Notify = keeping(dir, said).Dump, said.say
+		configs[i].Cluster.ReplicationFactor = 1
+	}
+	nodes, clients := maxIdleChunks(t, configs)
+	for i := range 100 {
+		if err := clients[0].Set(t.Context(), fmt.Sprint("k", i), i, 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "shards everywhere", func() bool { return status(t, clients[0]).Nodes[1].Shards == 6 })
+	if err := clients[0].Save(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	clients[0].Set(t.Context(), "later", 1, 0)
+	nodes[1].Stop() // as if it had crashed
+	if err := clients[0].Save(t.Context()).Err(); err == nil {
+		t.Error("a half of the keys were saved as all")
+	}
+	end(nodes[0])
+	if n := len(saved(t, dir)); n != 100 {
+		t.Errorf("%d keys", n)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "dump-1.rdb")); err != nil {
+		t.Errorf("what was left was not saved: %v\n%s", err, said.text())
+	}
+}

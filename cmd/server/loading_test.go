@@ -1,0 +1,127 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
+)
+
+// TestLoading: clients of a node that waits for others are answered, whatever they do when
+// it begins to serve, and from then on each that has tried again is served.
+func TestLoading(t *testing.T) {
+	for _, portable := range []bool{false, true} {
+		t.Run(fmt.Sprint("portable-", portable), func(t *testing.T) {
+			configs := founders(t, 2)
+			configs[0].Port, configs[0].Portable = gossipPorts(t, 1)[0], portable
+			joined := make(chan *server.Gateway, 2)
+			join := func(cfg server.Config) {
+				ctx, cancel := context.WithTimeout(t.Context(), memberPatience) // the other one may have failed
+				defer cancel()
+				g, err := server.Join(ctx, cfg)
+				if err != nil {
+					t.Error(err)
+				}
+				joined <- g
+			}
+			go join(configs[0])
+			var refused, served sync.WaitGroup
+			for i := range 8 {
+				refused.Add(1)
+				served.Go(func() { askEarly(t, fmt.Sprint("127.0.0.1:", configs[0].Port), i, refused.Done) })
+			}
+			refused.Wait()
+			go join(configs[1])
+			served.Wait()
+			for range 2 {
+				if g := <-joined; g != nil {
+					defer g.Stop()
+				}
+			}
+		})
+	}
+}
+
+// askEarly is a client that tries until it is served. It calls refused when it was told
+// that the node loads.
+func askEarly(t *testing.T, addr string, i int, refused func()) {
+	c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1 + i%2, MaxRetries: -1, ReadTimeout: memberPatience})
+	defer c.Close()
+	told := sync.OnceFunc(refused)
+	defer told()
+	for end := time.Now().Add(memberPatience); ; {
+		err := c.Set(t.Context(), fmt.Sprint("k", i), i, 0).Err()
+		switch {
+		case err == nil:
+			if got := c.Get(t.Context(), fmt.Sprint("k", i)).Val(); got != fmt.Sprint(i) {
+				t.Errorf("k%d is %q", i, got)
+			}
+			return
+		case strings.HasPrefix(err.Error(), "LOADING "):
+			told()
+		case !strings.Contains(err.Error(), "refused") || time.Now().After(end):
+			t.Error(err)
+			return
+		}
+		if info, err := c.Info(t.Context()).Result(); err == nil && !strings.Contains(info, "loading:") {
+			t.Error("INFO: ", info)
+		}
+		c.ClientList(t.Context())
+	}
+}
+
+// TestPageWhileLoading: the page and the metrics answer while the node waits for others, and while it gets its shards.
+// The race detector watches that.
+func TestPageWhileLoading(t *testing.T) {
+	configs := founders(t, 2)
+	port := gossipPorts(t, 1)[0]
+	configs[0].Console, configs[0].Logger = server.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)
+	joined := make(chan *server.Gateway, 2)
+	join := func(cfg server.Config) {
+		g, err := server.Join(t.Context(), cfg)
+		if err != nil {
+			t.Error(err)
+		}
+		joined <- g
+	}
+	status := func(path string) int {
+		r, err := http.Get(fmt.Sprint("http://127.0.0.1:", port, path))
+		if err != nil {
+			return 0
+		}
+		defer r.Body.Close()
+		_, _ = io.Copy(io.Discard, r.Body)
+		return r.StatusCode
+	}
+	go join(configs[0])
+	end := time.Now().Add(memberPatience)
+	for status("/ready") != http.StatusServiceUnavailable && time.Now().Before(end) {
+		time.Sleep(time.Millisecond)
+	}
+	go join(configs[1])
+	var lookers sync.WaitGroup
+	for _, path := range []string{"/metrics", "/view", "/names", "/commands"} {
+		lookers.Go(func() {
+			for status("/ready") != http.StatusOK {
+				if code := status(path); code != http.StatusOK || time.Now().After(end) {
+					t.Errorf("%s: status %d, and the node is not ready", path, code)
+					return
+				}
+			}
+		})
+	}
+	lookers.Wait()
+	for range 2 {
+		if g := <-joined; g != nil {
+			defer g.Stop()
+		}
+	}
+}

@@ -1,0 +1,284 @@
+package server_test
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/commands"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// setKeys writes n keys with values of the given size.
+func setKeys(t *testing.T, c *redis.Client, n, size int) {
+	t.Helper()
+	value := strings.Repeat("x", size)
+	_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
+		for i := range n {
+			p.Set(t.Context(), fmt.Sprint("key", i), value, 0)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// countedMemory returns what INFO says counts toward maxmemory.
+func countedMemory(t *testing.T, c *redis.Client) int64 {
+	t.Helper()
+	fields := c.InfoMap(t.Context(), "memory")
+	var used, notCounted int64
+	if _, err := fmt.Sscan(fields.Item("Memory", "used_memory")+" "+fields.Item("Memory", "mem_not_counted_for_evict"), &used, &notCounted); err != nil {
+		t.Fatal(err, fields.Err())
+	}
+	return used - notCounted
+}
+
+// Neither a downstream Redis server that has stopped reading nor a client's queued transaction is data, so neither may
+// cause evictions.
+func TestOverheadEvictsNothing(t *testing.T) {
+	t.Parallel()
+	const keys, size, limit = 1000, 2000, 3 << 20
+	nodes, clients := troupe(t, 1, 4, false)
+	c := clients[0]
+	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "allkeys-lru")
+	setKeys(t, c, keys, size)
+
+	dialWire(t, nodes[0]).send("PSYNC ? -1")
+	eventually(t, "changes to pile up for the downstream server", func() bool {
+		setKeys(t, c, keys, size)
+		return info(t, c, "mem_clients_slaves") > 2*limit
+	})
+	queuing := dialWire(t, nodes[0])
+	queuing.send("MULTI")
+	queuing.expect("+OK")
+	for range 2 * limit / 50_000 {
+		queuing.send("SET k " + strings.Repeat("x", 50_000))
+		queuing.expect("+QUEUED")
+	}
+	eventually(t, "both to be reported", func() bool {
+		return info(t, c, "mem_clients_normal") > limit && info(t, c, "mem_not_counted_for_evict") > 3*limit
+	})
+
+	setKeys(t, c, keys, size)
+	expect(t, c, fmt.Sprint(keys), "DBSIZE")
+	if counted := countedMemory(t, c); counted < keys*size || counted > limit {
+		t.Errorf("%d bytes count toward maxmemory", counted)
+	}
+}
+
+// Client memory does not count toward maxmemory, so maxmemory implies a limit for it. Long names and empty
+// arguments must not get around it.
+func TestClientMemoryIsBounded(t *testing.T) {
+	t.Parallel()
+	nodes, clients := troupe(t, 1, 4, false)
+	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory", "1mb")
+	if limit := nodes[0].Node.Env.Config.Load().MaxClients; limit != 64<<20 {
+		t.Errorf("clients may use %d bytes", limit)
+	}
+	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory-clients", "200kb") // Tracking prefixes may total 256 KiB.
+	long := strings.Repeat("x", 50_000)
+	for evicted, tc := range []struct{ first, command, rest string }{
+		{"PING", "WATCH", long},
+		{"PING", "SUBSCRIBE", long},
+		{"PING", "CLIENT TRACKING ON BCAST PREFIX", long},
+		{"MULTI", "DEL", strings.Repeat(` ""`, 2000)},
+	} {
+		w := dialWire(t, nodes[0])
+		w.send(tc.first)
+		w.one()
+		for i := range 30 {
+			if _, err := fmt.Fprintf(w, "%s %d:%s\r\n", tc.command, i, tc.rest); err != nil {
+				break
+			}
+			if _, err := w.in.Peek(1); err != nil {
+				break
+			}
+			w.one()
+		}
+		eventually(t, "the client to be evicted: "+tc.command, func() bool {
+			return info(t, clients[0], "evicted_clients") > int64(evicted)
+		})
+	}
+}
+
+// A deleted value that is still being freed must not make the next write fail.
+func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
+	t.Parallel()
+	_, clients := troupe(t, 1, 4, false)
+	c := clients[0]
+	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", "2mb")
+	for _, command := range []string{"RPUSH", "SADD", "HSET"} {
+		for _, deletion := range [][]any{{"DEL", "big"}, {"FLUSHALL"}} {
+			for i, response := 0, ""; !strings.HasPrefix(response, "OOM"); i++ {
+				if i == 30 {
+					t.Fatalf("%s: 3 MB were accepted", command)
+				}
+				args := []any{command, "big"}
+				for j := range 1000 {
+					args = append(args, fmt.Sprintf("%0100d", i*1000+j+1))
+				}
+				response = do(t, c, args...)
+			}
+			do(t, c, deletion...)
+			expect(t, c, "OK", "SET", "k", "v")
+		}
+	}
+}
+
+// settledOn waits until the cluster has this many nodes with equal shares of the shards, all of which are replicated.
+func settledOn(t *testing.T, g *server.Gateway, nodes int) {
+	t.Helper()
+	eventually(t, "the shards to be balanced and replicated", func() bool {
+		d, owned := g.Node.Env.Topology.Load(), map[topology.MemberNumber]int{}
+		for _, a := range d.Assignments {
+			if owned[a.Primary]++; a.MoveTarget != 0 || a.UnderReplicated || len(d.InSyncReplicas(a.Primary)) != 1 || owned[a.Primary] > len(d.Assignments)/nodes {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// Three nodes are at 85 % of maxmemory. A fourth joins and then fails. No key may be evicted, and no counter may
+// decrease, neither in the cluster's INFO nor in the figures of a single node, which /metrics exports.
+func TestMaintenanceEvictsNothing(t *testing.T) {
+	t.Parallel()
+	const keys = 3000
+	configs := founders(t, 4)
+	for i := range configs {
+		configs[i].Cluster.Expect, configs[i].Cluster.ReplicationFactor = 3, 2
+	}
+	configs[3].Cluster.Expect = 0
+	nodes, clients := maxIdleChunks(t, configs[:3])
+	for _, g := range nodes {
+		t.Cleanup(g.Stop)
+	}
+	c := clients[0]
+	settledOn(t, nodes[0], 3)
+	setKeys(t, c, keys, 1000)
+	var most int64
+	eventually(t, "the replicas to be counted", func() bool {
+		counted := []int64{countedMemory(t, clients[0]), countedMemory(t, clients[1]), countedMemory(t, clients[2])}
+		most = slices.Max(counted)
+		return counted[0]+counted[1]+counted[2] > 2*keys*1024
+	})
+	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", most*100/85, "maxmemory-policy", "allkeys-lru")
+
+	lastOwn := make([]int, len(nodes))
+	check := func(when string, hits int64) {
+		t.Helper()
+		if got := info(t, c, "keyspace_hits"); got != hits {
+			t.Errorf("%s: keyspace_hits is %d, want %d", when, got, hits)
+		}
+		for i, g := range nodes {
+			own := 0
+			fmt.Sscan(commands.LocalInfo(g.Server)["keyspace_hits"], &own)
+			if own < lastOwn[i] {
+				t.Errorf("%s: keyspace_hits of node %d fell from %d to %d", when, i+1, lastOwn[i], own)
+			}
+			lastOwn[i] = own
+		}
+		expect(t, c, fmt.Sprint(keys), "DBSIZE")
+	}
+	read := func() {
+		for i := range 200 {
+			expect(t, c, "1000", "STRLEN", fmt.Sprint("key", i))
+		}
+	}
+	read()
+	check("at first", 200)
+	read() // INFO does not see these before the shards move.
+
+	fourth, _ := maxIdleChunks(t, configs[3:])
+	settledOn(t, nodes[0], 4)
+	check("after the join", 400)
+	read()
+	check("with four nodes", 600)
+
+	fourth[0].Stop()
+	eventually(t, "the failover", func() bool { return do(t, c, "DBSIZE") == fmt.Sprint(keys) })
+	settledOn(t, nodes[0], 3)
+	check("after the failover", 600)
+
+	expect(t, c, "OK", "CONFIG", "RESETSTAT")
+	clear(lastOwn)
+	check("after CONFIG RESETSTAT", 0)
+}
+
+func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		container      int64
+		explicit, want string
+	}{
+		{0, "", "0"},
+		{1_000_000_000, "", "700000000"},
+		{300_000_000, "", fmt.Sprint(300_000_000 - 128<<20)},
+		{100_000_000, "", "25000000"},
+		{1_000_000_000, "0", "0"},
+		{1_000_000_000, "900m", "900000000"},
+	} {
+		cfg := server.DefaultConfig()
+		cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Logger = 0, true, 1, slog.New(slog.DiscardHandler)
+		cfg.ContainerMemory, cfg.MaxMemory = tc.container, tc.explicit
+		g, c := startNode(t, cfg)
+		if got := fmt.Sprint(info(t, c, "maxmemory")); got != tc.want {
+			t.Errorf("container %d, --maxmemory %q: maxmemory is %s, want %s", tc.container, tc.explicit, got, tc.want)
+		}
+		g.Stop()
+	}
+}
+
+// A shard whose arena is full refuses writes of every kind before it changes anything, and keeps serving.
+func TestFullShardRefusesWrites(t *testing.T) {
+	t.Parallel()
+	nodes, clients := troupe(t, 2, 4, false)
+	env, oom := nodes[0].Node.Env, string(reply.ErrShardFull)
+	shard := env.ShardOf([]byte("{full}"))
+	nodes[shard%2].Node.Env.Shards[shard].Call(func(e *engine.Engine) { e.KS.Arena.SetMaxPages(64) })
+	var others []string // a key of each other shard
+	for i, seen := 0, map[int]bool{shard: true}; len(others) < 3; i++ {
+		if key := fmt.Sprint("other", i); !seen[env.ShardOf([]byte(key))] {
+			seen[env.ShardOf([]byte(key))], others = true, append(others, key)
+		}
+	}
+
+	keys, value := 0, strings.Repeat("x", 4000)
+	for response := ""; response != oom; keys++ {
+		if response = do(t, clients[0], "SET", fmt.Sprint("{full}", keys), value); response != "OK" && response != oom {
+			t.Fatalf("key %d: %s", keys, response)
+		}
+	}
+	for i, c := range clients {
+		until(t, "transactions are refused", func() bool { return do(t, c, "MSET", "{full}0", value, "{full}1", value) == oom })
+		expect(t, c, oom, "MSET", others[0], "v", "{full}new", "v")
+		expect(t, c, "0", "EXISTS", others[0], "{full}new")
+		if got := do(t, c, "EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, "{full}new"); !strings.HasPrefix(got, oom) {
+			t.Errorf("a script at node %d: %s", i, got)
+		}
+		w := dialWire(t, nodes[i])
+		w.send("MULTI", "SET {full}new v", "DISCARD")
+		w.expect("+OK", "-"+oom, "+OK")
+		expect(t, c, "4000", "STRLEN", "{full}0")
+		expect(t, c, "OK", "MSET", others[1], "v", others[2], "v")
+	}
+
+	for i := range keys / 2 {
+		expect(t, clients[0], "1", "DEL", fmt.Sprint("{full}", i))
+	}
+	expect(t, clients[0], "OK", "SET", "{full}new", "v")
+	for _, c := range clients {
+		until(t, "transactions are accepted", func() bool { return do(t, c, "MSET", others[0], "v", "{full}new", "v") == "OK" })
+		if n := info(t, c, "troupe_recovered_panics"); n != 0 {
+			t.Errorf("%d panics", n)
+		}
+	}
+}

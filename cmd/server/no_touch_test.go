@@ -1,0 +1,61 @@
+package server_test
+
+import (
+	"testing"
+)
+
+// TestNoTouch: what a client with CLIENT NO-TOUCH does with keys does not count as a use of them, on whichever node they are,
+// but for TOUCH.
+func TestNoTouch(t *testing.T) {
+	_, clients := troupe(t, 3, 6, false)
+	ctx := t.Context()
+	for _, c := range clients { // these nodes have no catalog, which would tell the others
+		if err := c.ConfigSet(ctx, "maxmemory-policy", "allkeys-lfu").Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	keys := []any{"a", "b", "c", "d", "e", "f"}
+	for _, k := range keys {
+		if err := clients[0].Set(ctx, k.(string), "1", 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := clients[0].RPush(ctx, "list", keys...).Err(); err != nil {
+		t.Fatal(err)
+	}
+	used := func(line ...any) (total int64) {
+		t.Helper()
+		const initial = 5 // the first use after that always counts
+		if err := clients[1].Do(ctx, "CONFIG", "SET", "lfu-decay-time", 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+		quiet := clients[0].Conn()
+		defer quiet.Close()
+		if err := quiet.Do(ctx, "CLIENT", "NO-TOUCH", "ON").Err(); err != nil {
+			t.Fatal(err)
+		}
+		if err := quiet.Do(ctx, line...).Err(); err != nil {
+			t.Fatal(err)
+		}
+		for _, k := range keys {
+			n, err := clients[2].Do(ctx, "OBJECT", "FREQ", k).Int64()
+			if err != nil {
+				t.Fatal(err)
+			}
+			total += n - initial
+		}
+		return total
+	}
+	const script = "for _, k in ipairs(KEYS) do redis.call('GET', k) end return redis.call('GET', 'a')"
+	for _, line := range [][]any{
+		{"GET", "a"}, {"GET", "b"}, {"GET", "c"}, append([]any{"MGET"}, keys...), append([]any{"EVAL", script, len(keys)}, keys...),
+		{"SORT", "list", "BY", "nosort", "GET", "*"}, {"STRLEN", "f"},
+	} {
+		if n := used(line...); n != 0 {
+			t.Errorf("%v counts as %d uses", line, n)
+		}
+	}
+	if n := used(append([]any{"TOUCH"}, keys...)...); n != int64(len(keys)) {
+		t.Errorf("TOUCH counts as %d uses, want %d", n, len(keys))
+	}
+}

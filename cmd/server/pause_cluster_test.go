@@ -1,0 +1,57 @@
+package server_test
+
+import (
+	"testing"
+	"time"
+)
+
+// TestPauseOfAllNodes: CLIENT PAUSE at one node keeps the clients of all back, until CLIENT UNPAUSE at any.
+func TestPauseOfAllNodes(t *testing.T) {
+	_, clients := troupe(t, 3, 6, false)
+	ctx := t.Context()
+	if err := clients[0].Do(ctx, "CLIENT", "PAUSE", 100000, "WRITE").Err(); err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan error, len(clients))
+	for _, c := range clients {
+		go func() { done <- c.Set(ctx, "k", "v", 0).Err() }()
+	}
+	for range 10 {
+		if err := clients[1].Get(ctx, "k").Err(); err == nil {
+			t.Fatal("a write has not waited")
+		}
+		time.Sleep(time.Millisecond)
+	}
+	if err := clients[2].Do(ctx, "CLIENT", "UNPAUSE").Err(); err != nil {
+		t.Fatal(err)
+	}
+	for range clients {
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// TestPauseKeepsKeys: during a pause the data does not change. A key whose time comes is not seen, and goes afterwards.
+func TestPauseKeepsKeys(t *testing.T) {
+	nodes, clients := troupe(t, 3, 6, false)
+	w, key := dialWire(t, nodes[0]), keysOn(nodes, 0)[1]
+	for life := 200; do(t, clients[0], "EXISTS", key) == "0"; life *= 2 { // again, if the machine has stalled
+		expect(t, clients[0], "OK", "CLIENT", "UNPAUSE")
+		expect(t, clients[0], "OK", "SET", key, 1, "PX", life)
+		w.send("UNWATCH", "WATCH "+key, "CLIENT PAUSE 100000 WRITE")
+		w.expect("+OK", "+OK", "+OK")
+	}
+	until(t, "the key's time has come", func() bool { return do(t, clients[0], "EXISTS", key) == "0" })
+	time.Sleep(300 * time.Millisecond) // some ticks
+	expect(t, clients[2], "1", "DBSIZE")
+	w.send("MULTI", "PING", "EXEC")
+	w.expect("+OK", "+QUEUED")
+	w.SetReadDeadline(time.Now().Add(long))
+	if line, _ := w.in.ReadString('\n'); line != "*-1\r\n" {
+		t.Errorf("WATCH has not seen the key's end: %q", line)
+	}
+	expect(t, clients[1], "OK", "CLIENT", "UNPAUSE")
+	expect(t, clients[0], "OK", "SET", key, 2, "PX", 1)
+	until(t, "keys expire again", func() bool { return do(t, clients[0], "DBSIZE") == "0" })
+}

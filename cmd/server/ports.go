@@ -1,0 +1,66 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+	"syscall"
+)
+
+// portOffsets gives the distance of each default port from the client port. With client port 6379 the ports are 7579,
+// 7946 (memberlist's usual port), 8609, 8729 and 9121 (redis_exporter's).
+//
+// The offsets are at least 120 apart, so the ports of nodes whose client ports are closer than that never collide. No
+// two differ by a round number, so neither do those of nodes at 7000 and 8000. They are small, so client ports up to
+// 23636 stay clear of Sentinel's 26379, and those up to 30025 stay below Linux's ephemeral ports.
+var portOffsets = map[string]int{
+	"slots-port": 1200, "gossip-port": 1567, "actor-port": 2230, "stream-port": 2350, "console-port": 2742,
+}
+
+// DerivedPort returns the default value of a port flag for a node with the given client port.
+func DerivedPort(flag string, clientPort int) int { return clientPort + portOffsets[flag] }
+
+// derivePorts fills in the ports that cfg.DerivedPorts lists, once the client port is open. It fails if one of them
+// cannot be used, because falling back to another port would invalidate seed addresses and firewall rules.
+func (l *listeners) derivePorts(cfg *Config, needsClusterModePort bool) error {
+	ports := map[string]*int{"console-port": &cfg.Console.Port}
+	if needsClusterModePort {
+		ports["slots-port"] = &cfg.ClusterModePort
+	}
+	if cfg.Cluster != nil && !cfg.Cluster.Isolated { // Nobody needs to know the inner ports of an isolated node.
+		c := *cfg.Cluster // The caller's copy stays as it is.
+		cfg.Cluster = &c
+		ports["gossip-port"], ports["actor-port"], ports["stream-port"] = &c.GossipPort, &c.ActorPort, &c.PeerPort
+	}
+	for _, flag := range cfg.DerivedPorts {
+		if ports[flag] == nil {
+			continue
+		}
+		port := DerivedPort(flag, l.clientAddr.Port)
+		if problem := portProblem(l.internalHost(cfg), port); problem != "" {
+			return fmt.Errorf("the default --%s is %d (client port %d + %d), which %s: give --%[1]s, or another --port",
+				flag, port, l.clientAddr.Port, portOffsets[flag], problem)
+		}
+		*ports[flag] = port
+	}
+	cfg.Console.Explicit = cfg.Console.Explicit || slices.Contains(cfg.DerivedPorts, "console-port")
+	return nil
+}
+
+// portProblem says why a port cannot be used, or returns "". Other failures are reported when the port is opened.
+func portProblem(host string, port int) string {
+	if port > math.MaxUint16 {
+		return "is out of range"
+	}
+	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return "is taken"
+	}
+	if err == nil {
+		l.Close()
+	}
+	return ""
+}

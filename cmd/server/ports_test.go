@@ -1,0 +1,262 @@
+package server_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
+)
+
+// atSlots connects to the nodes of a Redis Cluster, one by one.
+func atSlots(t *testing.T, nodes []*server.Gateway) (clients []*redis.Client) {
+	t.Helper()
+	for _, g := range nodes {
+		c := redis.NewClient(&redis.Options{Addr: g.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+		t.Cleanup(func() { c.Close() })
+		clients = append(clients, c)
+	}
+	return clients
+}
+
+func sorted(list []string) []string {
+	sort.Strings(list)
+	return list
+}
+
+// scanAll walks over all keys that a client sees.
+func scanAll(t *testing.T, c *redis.Client) (keys []string) {
+	t.Helper()
+	it := c.Scan(t.Context(), 0, "", 7).Iterator()
+	for it.Next(t.Context()) {
+		keys = append(keys, it.Val())
+	}
+	if it.Err() != nil {
+		t.Fatal(it.Err())
+	}
+	return keys
+}
+
+// TestNodesAddUp: at the ports of a Redis Cluster each node answers for its own part, so
+// that clients who ask all of them and add up see everything once; at the plain ports
+// each answers for all.
+func TestNodesAddUp(t *testing.T) {
+	nodes, plain := troupe(t, 3, 16, false)
+	slots := atSlots(t, nodes)
+	ctx := t.Context()
+	var all []string
+	for i := range 100 {
+		all = append(all, fmt.Sprint("key:", i))
+		if err := slots[i%3].Set(ctx, all[i], i, 0).Err(); err != nil { // any node takes any key
+			t.Fatal(err)
+		}
+	}
+	sort.Strings(all)
+	var size int64
+	var scanned, listed []string
+	for i, c := range slots {
+		n, err := c.DBSize(ctx).Result()
+		if err != nil || n == 0 {
+			t.Errorf("node %d has %d keys, %v", i, n, err)
+		}
+		size += n
+		keys, err := c.Keys(ctx, "*").Result()
+		if err != nil || int64(len(keys)) != n {
+			t.Errorf("node %d lists %d of %d keys, %v", i, len(keys), n, err)
+		}
+		listed, scanned = append(listed, keys...), append(scanned, scanAll(t, c)...)
+		for range 20 {
+			if k, err := c.RandomKey(ctx).Result(); err != nil || !slices.Contains(keys, k) {
+				t.Fatalf("node %d draws %q, %v", i, k, err)
+			}
+		}
+		if info := c.Info(ctx, "keyspace").Val(); !strings.Contains(info, fmt.Sprintf("db0:keys=%d,", n)) {
+			t.Errorf("node %d with %d keys says %q", i, n, info)
+		}
+		cmds, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
+			p.DBSize(ctx)
+			p.Eval(ctx, "return redis.call('dbsize')", nil)
+			p.MGet(ctx, all...)
+			return nil
+		})
+		if err != nil || cmds[0].(*redis.IntCmd).Val() != n || cmds[1].(*redis.Cmd).Val() != n || slices.Contains(cmds[2].(*redis.SliceCmd).Val(), nil) {
+			t.Errorf("in a transaction node %d says %v, %v", i, cmds, err)
+		}
+	}
+	if size != int64(len(all)) || !slices.Equal(sorted(listed), all) || !slices.Equal(sorted(scanned), all) {
+		t.Errorf("together they have %d keys, list %d, scan %d", size, len(listed), len(scanned))
+	}
+	for i, c := range plain {
+		if n := c.DBSize(ctx).Val(); n != size || !slices.Equal(sorted(scanAll(t, c)), all) {
+			t.Errorf("a plain port has %d keys (node %d)", n, i)
+		}
+	}
+	emptied := slots[1].DBSize(ctx).Val()
+	if err := slots[1].FlushAll(ctx).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if left := plain[0].DBSize(ctx).Val(); left != size-emptied {
+		t.Errorf("FLUSHALL at one node of %d keys leaves %d of %d", emptied, left, size)
+	}
+	if err := plain[2].FlushDB(ctx).Err(); err != nil || plain[0].DBSize(ctx).Val() != 0 {
+		t.Errorf("FLUSHDB at a plain port leaves some: %v", err)
+	}
+}
+
+// TestListenersAddUp: a message reaches each subscriber once, wherever it was said;
+// what tells of subscribers and clients is each node's own where clients add up.
+func TestListenersAddUp(t *testing.T) {
+	nodes, plain := troupe(t, 3, 16, false)
+	slots := atSlots(t, nodes)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var subs []*redis.PubSub
+	for i, c := range []*redis.Client{slots[0], slots[1], plain[1], plain[2]} {
+		sub := c.Subscribe(ctx, "news")
+		t.Cleanup(func() { sub.Close() })
+		if _, err := sub.Receive(ctx); err != nil {
+			t.Fatal(i, err)
+		}
+		subs = append(subs, sub)
+	}
+	var counted, listening, clients int64
+	for i, c := range slots {
+		counted += c.PubSubNumSub(ctx, "news").Val()["news"]
+		listening += int64(len(c.PubSubChannels(ctx, "*").Val()))
+		clients += int64(strings.Count(c.ClientList(ctx).Val(), "cmd=subscribe"))
+		if n := c.PubSubNumPat(ctx).Val(); n != 0 {
+			t.Errorf("node %d has %d patterns", i, n)
+		}
+	}
+	if counted != 4 || listening != 3 || clients != 4 {
+		t.Errorf("the nodes add up to %d subscriptions, %d channels, %d subscribers", counted, listening, clients)
+	}
+	if n := plain[0].PubSubNumSub(ctx, "news").Val()["news"]; n != 4 {
+		t.Errorf("a plain port knows %d subscriptions", n)
+	}
+	for i, c := range append(slots, plain...) {
+		if n, err := c.Publish(ctx, "news", i).Result(); err != nil || n != 4 {
+			t.Errorf("message %d went to %d, %v", i, n, err)
+		}
+		for j, sub := range subs { // each gets it before the next is said, and nothing between
+			if m, err := sub.ReceiveMessage(ctx); err != nil || m.Payload != fmt.Sprint(i) {
+				t.Fatalf("subscriber %d: %v %v, want message %d", j, m, err, i)
+			}
+		}
+	}
+}
+
+// TestEventsAddUp: clients of a Redis Cluster listen to keyspace events at every node,
+// and get each once; at a plain port one has them all.
+func TestEventsAddUp(t *testing.T) {
+	nodes, plain := troupe(t, 3, 16, false)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for _, c := range plain {
+		if err := c.ConfigSet(ctx, "notify-keyspace-events", "E$").Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	listen := func(c *redis.Client) *redis.PubSub {
+		sub := c.PSubscribe(ctx, "__keyevent@*", "end")
+		t.Cleanup(func() { sub.Close() })
+		for range 2 {
+			if _, err := sub.Receive(ctx); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return sub
+	}
+	one := listen(plain[0])
+	var each []*redis.PubSub
+	for _, c := range atSlots(t, nodes) {
+		each = append(each, listen(c))
+	}
+	var all []string
+	for i := range 50 {
+		all = append(all, fmt.Sprint("key:", i))
+		if err := plain[1].Set(ctx, all[i], i, 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sort.Strings(all)
+	// A node passes its own events on before any message, so none is missing once the ends
+	// are there.
+	heard := func(sub *redis.PubSub, enough func(key string) bool) {
+		for {
+			m, err := sub.ReceiveMessage(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if enough(m.Payload) {
+				return
+			}
+		}
+	}
+	var got []string
+	heard(one, func(key string) bool { got = append(got, key); return len(got) == len(all) })
+	if !slices.Equal(sorted(got), all) {
+		t.Errorf("at a plain port: %q", got)
+	}
+	for _, c := range plain {
+		if err := c.Publish(ctx, "end", "").Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got = nil
+	for _, sub := range each {
+		ends := 0
+		heard(sub, func(key string) bool {
+			if key == "" {
+				ends++
+			} else {
+				got = append(got, key)
+			}
+			return ends == len(plain)
+		})
+	}
+	if !slices.Equal(sorted(got), all) {
+		t.Errorf("the nodes of a Redis Cluster together: %q", got)
+	}
+}
+
+// TestPlainPortIsNoCluster: where one node of several is asked, CLUSTER is refused as a
+// redis-server on its own refuses it, and nothing tells of other nodes.
+func TestPlainPortIsNoCluster(t *testing.T) {
+	_, plain := troupe(t, 2, 4, false)
+	const refused = "ERR This instance has cluster support disabled"
+	for _, words := range [][]any{
+		{"CLUSTER", "SLOTS"}, {"CLUSTER", "COUNTKEYSINSLOT", "1"}, {"CLUSTER", "FORGET", "x"}, {"CLUSTER", "HELP"},
+		{"READONLY"}, {"READWRITE"}, {"ASKING"},
+	} {
+		var e redis.Error
+		if err := plain[0].Do(t.Context(), words...).Err(); !errors.As(err, &e) || err.Error() != refused {
+			t.Errorf("%v: %v", words, err)
+		}
+	}
+}
+
+// TestInfoOfANode: at a port of a Redis Cluster a node tells of itself. So it asks nobody, and
+// answers also while others, or itself, come and go.
+func TestInfoOfANode(t *testing.T) {
+	nodes, _ := troupe(t, 2, 4, false)
+	c, asked := atSlots(t, nodes)[0], &nodes[0].Server.Stats.Messages
+	for deadline := time.Now().Add(10 * time.Second); ; { // a shard of its own may be busy for a moment
+		before := asked.Load()
+		if err := c.Info(t.Context()).Err(); err != nil {
+			t.Fatal(err)
+		}
+		if asked.Load() == before {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatal("it asks other nodes")
+		}
+	}
+}

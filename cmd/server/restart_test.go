@@ -1,0 +1,264 @@
+package server_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/gateway/stats"
+	"github.com/troupedb/troupe/shard/changelog"
+)
+
+// Write lets told collect a log.
+func (w *told) Write(line []byte) (int, error) {
+	w.say(string(line))
+	return len(line), nil
+}
+
+// unloadedSnapshot returns the explanation of the health finding about a snapshot that was not loaded, or "".
+func unloadedSnapshot(t *testing.T, c *redis.Client) string {
+	t.Helper()
+	var nodes []stats.Node
+	text, err := c.Do(t.Context(), "TROUPE", "FIGURES", "1", "0").Text()
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &nodes)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range health.Evaluate(&health.Cluster{Status: status(t, c), Nodes: nodes}) {
+		if f.Name == "snapshot_not_loaded" && f.Level == health.Warn {
+			return f.Detail
+		}
+	}
+	return ""
+}
+
+// startInOrder starts one node in each directory. The first one bootstraps the cluster, and the others join it.
+func startInOrder(t *testing.T, log *told, dirs ...string) (clients []*redis.Client, crash func()) {
+	t.Helper()
+	var nodes []*server.Gateway
+	for i, cfg := range founders(t, len(dirs)) {
+		cfg.Dump, cfg.Logger = keeping(dirs[i], log).Dump, slog.New(slog.NewTextHandler(log, nil))
+		if cfg.Cluster.Expect = 0; i == 0 {
+			cfg.Cluster.Expect = 1
+		}
+		g, c := maxIdleChunks(t, []server.Config{cfg})
+		nodes, clients = append(nodes, g...), append(clients, c...)
+	}
+	return clients, func() {
+		for _, g := range nodes {
+			g.Stop()
+		}
+	}
+}
+
+func mustDo(t *testing.T, c *redis.Client, args ...any) {
+	t.Helper()
+	if err := c.Do(t.Context(), args...).Err(); err != nil {
+		t.Fatalf("%v: %v", args, err)
+	}
+}
+
+func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
+	t.Parallel()
+	older, newer := t.TempDir(), t.TempDir()
+	clients, crash := startInOrder(t, &told{}, older, newer)
+	for i, value := range []string{"old", "new"} {
+		mustDo(t, clients[i], "SET", "k", value)
+		mustDo(t, clients[i], "SAVE")
+	}
+	crash()
+	path := filepath.Join(newer, "dump.rdb")
+	want, _ := os.ReadFile(path)
+
+	log := &told{}
+	clients, crash = startInOrder(t, log, older, newer)
+	if reason := unloadedSnapshot(t, clients[0]); !strings.Contains(reason, path) || !strings.Contains(log.text(), path) {
+		t.Errorf("the newer snapshot is not reported: health says %q, and the log says\n%s", reason, log.text())
+	}
+	mustDo(t, clients[1], "SAVE")
+	if got, _ := os.ReadFile(path); !bytes.Equal(got, want) {
+		t.Error("the newer snapshot was overwritten")
+	}
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the end of the warning", func() bool { return unloadedSnapshot(t, clients[0]) == "" })
+	crash()
+
+	// In the other order nothing is wrong, and the outdated file is replaced.
+	if err := os.Remove(filepath.Join(newer, "dump-1.rdb")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, want, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	clients, crash = startInOrder(t, &told{}, newer, older)
+	defer crash()
+	if reason := unloadedSnapshot(t, clients[0]); reason != "" {
+		t.Errorf("an outdated snapshot is reported: %s", reason)
+	}
+	mustDo(t, clients[1], "SAVE")
+	if files, _ := os.ReadDir(older); len(files) != 1 || saved(t, older)["k"] != "new" {
+		t.Errorf("the outdated snapshot was not replaced: %v", files)
+	}
+}
+
+func TestSnapshotUnderAnotherNameIsReported(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	first, a := startNode(t, keeping(dir, &told{}))
+	second, b := startNode(t, keeping(dir, &told{}))
+	mustDo(t, a, "SET", "a", 1)
+	mustDo(t, b, "SET", "b", 1)
+	end(first)
+	end(second)
+	abandoned := filepath.Join(dir, "troupe-temp-1.rdb")
+	if err := os.WriteFile(abandoned, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	g, c := startNode(t, keeping(dir, &told{}))
+	defer g.Stop()
+	if reason := unloadedSnapshot(t, c); !strings.Contains(reason, "dump-1.rdb") {
+		t.Errorf("health says %q", reason)
+	}
+	if _, err := os.Stat(abandoned); err == nil {
+		t.Error("the file of an interrupted save was not removed")
+	}
+}
+
+func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
+	t.Parallel()
+	configs, dir := founders(t, 1), t.TempDir()
+	configs[0].Cluster.Dir, configs[0].Dump = dir, server.DumpConfig{Dir: dir, Name: "dump.rdb", NoLog: true}
+	nodes, clients := maxIdleChunks(t, configs)
+	mustDo(t, clients[0], "SET", "k", "v")
+	mustDo(t, clients[0], "SAVE")
+	nodes[0].Stop()
+	nodes, clients = maxIdleChunks(t, configs) // It does not load the file, so the same cluster continues without its keys.
+	defer nodes[0].Stop()
+	mustDo(t, clients[0], "SAVE")
+	if saved(t, dir)["k"] != "v" {
+		t.Error("the only copy of the lost keys was overwritten")
+	}
+}
+
+func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
+	t.Parallel()
+	flushes := map[string][][]any{
+		"command":     {{"FLUSHALL"}},
+		"transaction": {{"MULTI"}, {"FLUSHALL", "ASYNC"}, {"EXEC"}},
+		"script":      {{"EVAL", "return redis.call('FLUSHALL')", 1, "k"}},
+	}
+	check := func(t *testing.T, clients []*redis.Client, dirs []string) {
+		for name, commands := range flushes {
+			mustDo(t, clients[0], "SET", "k", "v")
+			for _, c := range clients[:max(1, len(clients)-1)] {
+				mustDo(t, c, "SAVE")
+			}
+			pipe := clients[len(clients)-1].Pipeline()
+			for _, args := range commands {
+				pipe.Do(t.Context(), args...)
+			}
+			if _, err := pipe.Exec(t.Context()); err != nil {
+				t.Fatal(name, err)
+			}
+			for i, dir := range dirs {
+				if keys := saved(t, dir); len(keys) > 0 {
+					t.Errorf("%s: the file of node %d still holds %v", name, i+1, keys)
+				}
+			}
+			if n := persistenceField(t, clients[len(clients)-1], "rdb_changes_since_last_save"); n != "0" {
+				t.Errorf("%s: %s changes since the last save", name, n)
+			}
+		}
+	}
+	t.Run("standalone", func(t *testing.T) {
+		dir := t.TempDir()
+		g, c := startNode(t, keeping(dir, &told{}))
+		defer g.Stop()
+		check(t, []*redis.Client{c}, []string{dir})
+
+		mustDo(t, c, "CONFIG", "SET", "save", "")
+		mustDo(t, c, "SET", "k", "v")
+		mustDo(t, c, "SAVE")
+		mustDo(t, c, "FLUSHALL")
+		if len(saved(t, dir)) != 1 {
+			t.Error("FLUSHALL has changed the file without save points, unlike Redis")
+		}
+	})
+	t.Run("cluster", func(t *testing.T) {
+		dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+		clients, crash := startInOrder(t, &told{}, dirs...)
+		defer crash()
+		eventually(t, "balanced shards", func() bool {
+			st := status(t, clients[0])
+			return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
+		})
+		check(t, clients, dirs)
+	})
+}
+
+func TestShutdownSaveNowSaves(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	configs := founders(t, 2)
+	configs[0].Dump = keeping(dir, &told{}).Dump
+	nodes, clients := maxIdleChunks(t, configs)
+	defer nodes[1].Stop()
+	mustDo(t, clients[0], "SET", "k", "v")
+	go clients[0].Do(t.Context(), "SHUTDOWN", "SAVE", "NOW")
+	<-nodes[0].Done()
+	nodes[0].Stop()
+	if saved(t, dir)["k"] != "v" {
+		t.Error("the key was not saved")
+	}
+}
+
+func TestTurningTheLogOffLosesNothing(t *testing.T) {
+	t.Parallel()
+	configs, dir := founders(t, 1), t.TempDir()
+	configs[0].Cluster.Dir, configs[0].Dump = dir, keeping(dir, &told{}).Dump
+	nodes, clients := maxIdleChunks(t, configs)
+	mustDo(t, clients[0], "SAVE")
+	mustDo(t, clients[0], "SET", "k", "v")
+	end(nodes[0])
+	if g, err := server.Start(keeping(dir, &told{})); err == nil {
+		g.Stop()
+		t.Fatal("a node ignores the log in its working directory")
+	} else if !strings.Contains(err.Error(), "--appendonly yes") {
+		t.Error(err)
+	}
+	if err := os.RemoveAll(filepath.Join(dir, "data")); err != nil {
+		t.Fatal(err)
+	}
+	if saved(t, dir)["k"] != "v" {
+		t.Error("the shutdown has not saved, although there are save points")
+	}
+}
+
+func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
+	t.Parallel()
+	configs := founders(t, 1)
+	configs[0].Cluster.Dir = t.TempDir()
+	nodes, _ := maxIdleChunks(t, configs)
+	log := nodes[0].Node.Env.Log
+	for id := uint64(1 << 62); log.Last() < 4<<20; id++ { // These stand for transactions that ended long ago.
+		log.RewriteCommit(changelog.Saga{ID: id, Attempt: 1})
+	}
+	eventually(t, "the record that expires the outcomes", func() bool { return server.HasExpiredOutcomes(nodes[0]) })
+	nodes[0].Stop()
+	nodes, _ = maxIdleChunks(t, configs)
+	defer nodes[0].Stop()
+	if n := server.RememberedOutcomes(nodes[0]); n > 0 {
+		t.Errorf("the node remembers %d transactions", n)
+	}
+}

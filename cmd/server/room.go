@@ -1,0 +1,138 @@
+package server
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// topicRoom is the topic of messages that say whether their node is full: it has more in use than maxmemory, and nothing
+// to evict. Others then refuse what needs memory there before it begins. A full node says so again and again.
+// The message is one byte for that, followed by two bytes for each shard of the node that has reached data.Capacity.
+const topicMemory peer.Topic = 'R'
+
+var errMemoryMessage = errors.New("malformed message about a node's free memory")
+
+// hearRoom returns the listener of topicRoom.
+func (g *Gateway) memoryListener() peer.Listener {
+	return func(from topology.MemberNumber, content []byte, _ func([]byte)) error {
+		if len(content)%2 != 1 || content[0] > 1 {
+			return errMemoryMessage
+		}
+		g.Server.ReportFull(from, content[0] == 1)
+		var shards []int
+		for b := range slices.Chunk(content[1:], 2) {
+			shards = append(shards, int(binary.LittleEndian.Uint16(b)))
+		}
+		g.Server.ReportFullShards(from, shards)
+		return nil
+	}
+}
+
+// room is what the other nodes were told last.
+type memoryReporter struct {
+	mu         sync.Mutex
+	full       bool
+	fullShards []int
+	topologyAge
+}
+
+// tell tells the other nodes when this one becomes full or has room again; with again, also that it is still full.
+func (r *memoryReporter) broadcast(g *Gateway, periodic bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m, d := g.Node.Env.Memory, g.Node.Env.Topology.Load()
+	full, shards := m.OverLimit() && !m.Freeing() && !g.canEvict(), g.fullShards()
+	changed := full != r.full || !slices.Equal(shards, r.fullShards)
+	if changed || periodic { // The periodic call also expires the reports of failed nodes.
+		g.Server.ReportFullShards(d.Self, shards)
+	}
+	repeated := periodic && (full || shards != nil)
+	if !changed && !repeated {
+		return
+	}
+	r.full, r.fullShards = full, shards
+	content := []byte{0}
+	if full {
+		content[0] = 1
+	}
+	for _, shard := range shards {
+		content = binary.LittleEndian.AppendUint16(content, uint16(shard))
+	}
+	for i := range d.Members {
+		if n := d.Members[i].Number; n != d.Self && d.Members[i].State != topology.Down {
+			g.peers.Send(n, topicMemory, content)
+		}
+	}
+}
+
+// fullShards returns the shards of this node that had reached data.Capacity at their last tick.
+func (g *Gateway) fullShards() (shards []int) {
+	for i, h := range g.Node.Env.Shards {
+		if h.RemotePrimary() == 0 && h.Engine.Utilization.Load() >= 1000 {
+			shards = append(shards, i)
+		}
+	}
+	return shards
+}
+
+// evicts tells whether the node can make room.
+func (g *Gateway) canEvict() bool {
+	return !g.Node.Env.Memory.NothingToEvict() && g.Node.Env.Config.Load().Policy != keyspace.NoEviction
+}
+
+// spare returns how many more bytes of replicas the node accepts. A node with an eviction policy evicts its own keys for
+// them, because a cache is always full and would otherwise never be replicated again. It only does so once the topology
+// has settled, because until then the shortage may be temporary.
+func (g *Gateway) replicaHeadroom() int64 {
+	switch m := g.Node.Env.Memory; {
+	case m.Limit() == 0:
+		return math.MaxInt64
+	case g.canEvict() && g.ticks.memory.settled.Load():
+		return m.Limit() - m.Replicas.Load()
+	default:
+		return m.Limit() - m.Used()
+	}
+}
+
+const (
+	// settleTime is how long no shard may have moved and no node may have changed its state for the topology to be settled.
+	settleTime = 10 * time.Second
+	// settleTimeWithNodeDown replaces it while a node is not up, because the node's memory may become available again.
+	settleTimeWithNodeDown = 10 * time.Minute
+)
+
+// topologyAge tracks how long the topology has been unchanged. Only settled may be used concurrently.
+type topologyAge struct {
+	layout    uint64
+	up, total int // numbers of nodes
+	changedAt time.Time
+	settled   atomic.Bool
+}
+
+// observe is called on every tick with the current topology.
+func (a *topologyAge) observe(d *topology.Topology, now time.Time) {
+	up := 0
+	for i := range d.Members {
+		if d.Members[i].State == topology.Up {
+			up++
+		}
+	}
+	moving := slices.ContainsFunc(d.Assignments, func(s topology.Assignment) bool { return s.MoveTarget != 0 })
+	if layout := d.LayoutVersion(); moving || layout != a.layout || up != a.up || len(d.Members) != a.total {
+		a.layout, a.up, a.total, a.changedAt = layout, up, len(d.Members), now
+	}
+	wait := settleTime
+	if up < len(d.Members) {
+		wait = settleTimeWithNodeDown
+	}
+	a.settled.Store(now.Sub(a.changedAt) >= wait)
+}

@@ -1,0 +1,102 @@
+package server_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/rueidis"
+	"github.com/troupedb/troupe/cmd/server"
+)
+
+// TestRueidis: this client finds out by itself whether it speaks to a Redis Cluster, and
+// panics where a server says half so (MSET over several slots, at a node that answers
+// CLUSTER SLOTS). At the plain port it is a client of one Redis, at the other of a cluster.
+func TestRueidis(t *testing.T) {
+	for _, count := range []int{1, 3} {
+		nodes, _ := troupe(t, count, 16, false)
+		for _, g := range nodes {
+			for _, port := range []struct {
+				addr string
+				mode rueidis.ClientMode
+			}{{g.Addr().String(), rueidis.ClientModeStandalone}, {g.ClusterModeAddr().String(), rueidis.ClientModeCluster}} {
+				t.Run(fmt.Sprintf("%d nodes, %s", count, port.mode), func(t *testing.T) { useRueidis(t, port.addr, port.mode) })
+			}
+		}
+	}
+}
+
+func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableRetry: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if c.Mode() != mode {
+		t.Fatalf("the client takes %s for a server of mode %s", addr, c.Mode())
+	}
+	ctx := t.Context()
+	if mode == rueidis.ClientModeStandalone { // for a cluster it refuses this itself
+		if err := c.Do(ctx, c.B().Mset().KeyValue().KeyValue("a", "1").KeyValue("b", "2").Build()).Error(); err != nil {
+			t.Error(err)
+		}
+		if got, err := c.Do(ctx, c.B().Mget().Key("a", "b").Build()).AsStrSlice(); err != nil || fmt.Sprint(got) != "[1 2]" {
+			t.Errorf("%q, %v", got, err)
+		}
+	}
+	pairs := map[string]string{}
+	var keys []string
+	for i := range 100 {
+		keys = append(keys, fmt.Sprint("key:", i))
+		pairs[keys[i]] = fmt.Sprint(i)
+	}
+	for key, err := range rueidis.MSet(c, ctx, pairs) {
+		if err != nil {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
+	for i, r := range c.DoMulti(ctx, gets(c, keys)...) {
+		if v, err := r.ToString(); err != nil || v != fmt.Sprint(i) {
+			t.Fatalf("%s is %q, %v", keys[i], v, err)
+		}
+	}
+}
+
+// TestRueidisCaches: by default this client keeps copies of keys that it is asked to read that way, until it is told of a
+// change, whoever makes it at whichever node.
+func TestRueidisCaches(t *testing.T) {
+	anywhere(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+		for i, g := range nodes {
+			for _, addr := range []string{g.Addr().String(), g.ClusterModeAddr().String()} {
+				c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableRetry: true})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
+				for k := range 12 {
+					key := fmt.Sprint(addr, k)
+					get := func() rueidis.RedisResult {
+						return c.DoCache(t.Context(), c.B().Get().Key(key).Cache(), time.Minute)
+					}
+					expect(t, clients[(i+1)%len(clients)], "OK", "SET", key, 1)
+					if v, err := get().ToString(); v != "1" || err != nil {
+						t.Fatalf("%q, %v", v, err)
+					}
+					if !get().IsCacheHit() {
+						t.Errorf("%s is asked for again", key)
+					}
+					expect(t, clients[(i+1)%len(clients)], "OK", "SET", key, 2)
+					until(t, "the client knows of the change", func() bool { v, _ := get().ToString(); return v == "2" })
+				}
+			}
+		}
+	})
+}
+
+func gets(c rueidis.Client, keys []string) (all rueidis.Commands) {
+	for _, key := range keys {
+		all = append(all, c.B().Get().Key(key).Build())
+	}
+	return all
+}

@@ -1,0 +1,129 @@
+package server
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/peer"
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// topicSave is the topic of requests between nodes about saves. A request is one of the bytes below.
+const topicSave peer.Topic = 'S'
+
+const (
+	// askChanges requests the sum of the change counters of a node's shards, as 8 bytes in little-endian order.
+	requestChanges = iota
+	// askFlushed tells a node that FLUSHALL has run. It responds when its file no longer holds the deleted keys.
+	requestSaveAfterFlush
+)
+
+var errSaveRequest = errors.New("malformed request about a save")
+
+// hear answers a request of another node. It runs on an event loop.
+func (rm *rdbManager) handleRequest(_ topology.MemberNumber, request []byte, respond func([]byte)) error {
+	if respond == nil || len(request) != 1 {
+		return errSaveRequest
+	}
+	switch request[0] {
+	case requestChanges:
+		respond(binary.LittleEndian.AppendUint64(nil, rm.localChanges()))
+	case requestSaveAfterFlush:
+		rm.wg.Go(func() {
+			if rm.hasSavePoints() && (rm.runningSave() != nil || rm.file.Exists()) {
+				rm.saveAfterFlush()
+			}
+			respond([]byte{requestSaveAfterFlush})
+		})
+	default:
+		return errSaveRequest
+	}
+	return nil
+}
+
+// missing returns the number of shards that no node serves, as far as this node knows.
+func (rm *rdbManager) unavailableShards() (n int) {
+	d := rm.g.Node.Env.Topology.Load()
+	for _, a := range d.Assignments {
+		m := d.Member(a.Primary)
+		if m == nil || m.State == topology.Down || a.Primary != d.Self && rm.g.peers.Suspected(a.Primary) {
+			n++
+		}
+	}
+	return n
+}
+
+// askOthers sends a request to all other nodes that are not suspected to be down. It returns their responses, which are
+// nil for nodes that did not respond in time.
+func (rm *rdbManager) queryPeers(request byte) [][]byte {
+	others := slices.DeleteFunc(rm.g.Server.Peers(), rm.g.peers.Suspected)
+	responses := make([][]byte, len(others))
+	var wg sync.WaitGroup
+	for i, n := range others {
+		wg.Go(func() { responses[i], _ = peer.QueryAndWait(rm.ctx, rm.g.peers, n, topicSave, []byte{request}) })
+	}
+	wg.Wait()
+	return responses
+}
+
+// flushed implements saga.Env.Flushed. With save points, Redis replaces its file before it replies to FLUSHALL, so that
+// a crash cannot bring the keys back. Any node may have a file here, and any node may be the first to start after a
+// crash, so all nodes that have a file replace it.
+func (rm *rdbManager) onFlushAll(call *saga.Call) (beforeReply func(done func())) {
+	if s, ok := call.Local.(*session.Session); ok && s.Link.Is(session.RoleUpstream) {
+		return nil // An import is about to replace the keys. If it fails, the file is the only copy of the old ones.
+	}
+	if !rm.hasSavePoints() && len(rm.g.Server.Peers()) == 0 {
+		return nil
+	}
+	return func(done func()) {
+		rm.wg.Go(func() {
+			defer done()
+			var own sync.WaitGroup
+			if rm.hasSavePoints() {
+				own.Go(rm.saveAfterFlush)
+			}
+			responses := rm.queryPeers(requestSaveAfterFlush)
+			if slices.ContainsFunc(responses, func(a []byte) bool { return a == nil }) && rm.hasSavePoints() && rm.ctx.Err() == nil {
+				rm.g.log.Warn("a node has not confirmed its save after FLUSHALL: its snapshot file may hold the deleted keys")
+			}
+			own.Wait()
+		})
+	}
+}
+
+// saveAfterFlush interrupts the save in progress, whose snapshot may hold the deleted keys, and saves again. A failure
+// is logged and reported like that of any other save.
+func (rm *rdbManager) saveAfterFlush() {
+	begun := rm.flushSaves.Load()
+	rm.flushMu.Lock()
+	defer rm.flushMu.Unlock()
+	if rm.flushSaves.CompareAndSwap(begun, begun+1) { // Otherwise a save has begun and ended since this call.
+		rm.stopSaving()
+		_ = rm.saveAndWait(rm.ctx)
+	}
+}
+
+// changesOfOthers returns the sum of the change counters of the other nodes that respond.
+func (rm *rdbManager) peerChanges() (sum uint64) {
+	for _, response := range rm.queryPeers(requestChanges) {
+		if len(response) == 8 {
+			sum += binary.LittleEndian.Uint64(response)
+		}
+	}
+	return sum
+}
+
+// changes returns the sum of the change counters of this node's shards, as of their last tick.
+func (rm *rdbManager) localChanges() (n uint64) {
+	for _, h := range rm.g.Node.Env.Shards {
+		if h.RemotePrimary() == 0 {
+			n += h.Engine.ChangeCount.Load()
+		}
+	}
+	return n
+}

@@ -1,0 +1,118 @@
+package server_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/coordinator/saga"
+)
+
+// counting are scripts that add one to both of their keys, and reply with the first. All but the first cannot run in a group.
+var counting = []string{
+	"redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])",
+	"redis.call('INCR', KEYS[2]) redis.call('GET', 'undeclared' .. #redis.call('GET', KEYS[2])) return redis.call('INCR', KEYS[1])",
+	"redis.call('INCR', KEYS[2]) redis.call('PUBLISH', 'news', 'x') return redis.call('INCR', KEYS[1])",
+	"redis.call('INCR', KEYS[2]) for i = 1, 300000 do end return redis.call('INCR', KEYS[1])",
+	"redis.call('INCR', KEYS[2]) redis.pcall('SPOP', KEYS[2]) return redis.call('INCR', KEYS[1])",
+}
+
+// TestPipelinedScripts: scripts of a pipeline run once each and in their order, with other commands in between, whether their
+// groups hold or fall apart.
+func TestPipelinedScripts(t *testing.T) {
+	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+		const each, depth, rounds = 3, 20, 20
+		shared := keysOn(nodes, 100)
+		var all sync.WaitGroup
+		for i := range each * len(nodes) {
+			own, r := keysOn(nodes, i)[i%len(nodes)], rand.New(rand.NewPCG(uint64(i), 0))
+			all.Go(func() {
+				for round := range rounds {
+					pipe := clients[i/each].Pipeline()
+					for n := range depth {
+						script := counting[0]
+						if r.IntN(30) == 0 { // with a text of its own, as one that has not fitted is not tried again soon
+							script = fmt.Sprint(counting[r.IntN(len(counting))], " --", i, round, n)
+						}
+						if pipe.Eval(t.Context(), script, []string{own, shared[n%len(shared)]}); r.IntN(15) == 0 {
+							pipe.Do(t.Context(), "INCRBY", own, 0)
+						}
+					}
+					replies, err := pipe.Exec(t.Context())
+					want := round * depth
+					for _, c := range replies {
+						if c.Name() == "eval" {
+							want++
+						}
+						if got := c.(*redis.Cmd).Val(); got != int64(want) {
+							t.Errorf("client %d: %v: %v, want %d (%v)", i, c.Args(), got, want, err)
+							return
+						}
+					}
+				}
+			})
+		}
+		all.Wait()
+		sum := 0
+		for _, key := range shared {
+			n, _ := strconv.Atoi(do(t, clients[0], "GET", key))
+			sum += n
+		}
+		if want := each * len(nodes) * depth * rounds; sum != want {
+			t.Errorf("%d scripts have run, want %d", sum, want)
+		}
+	})
+}
+
+// TestScriptsShareASaga: a pipeline of scripts over nodes takes far fewer orders than one each. A script's own error is not
+// taken for the group's.
+func TestScriptsShareASaga(t *testing.T) {
+	nodes, clients := troupe(t, 3, 16, false)
+	k := keysOn(nodes, 0)
+	if got := do(t, clients[0], "EVAL", "redis.call('INCR', KEYS[1]) return {err = ARGV[1]}", 2, k[1], k[2], string(saga.ErrDown)); got != string(saga.ErrDown) {
+		t.Error(got)
+	}
+	expect(t, clients[0], "1", "GET", k[1])
+	const scripts = 1000
+	pipe := clients[0].Pipeline()
+	for range scripts {
+		pipe.Eval(t.Context(), counting[0], []string{k[1], k[2]})
+	}
+	if _, err := pipe.Exec(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if orders := nodes[1].Server.PeerNet.Served(); orders > scripts/2 {
+		t.Errorf("%d orders for %d scripts", orders, scripts)
+	}
+}
+
+// TestBusyQueueSharesSagas: while moves between two lists wait for each other's locks, those of many clients collect in one group.
+func TestBusyQueueSharesSagas(t *testing.T) {
+	const workers, depth, rounds = 50, 16, 10
+	nodes, clients := troupe(t, 3, 16, false)
+	k := keysOn(nodes, 0)
+	expect(t, clients[0], "OK", "EVAL", "for i = 1, ARGV[1] do redis.call('LPUSH', KEYS[1], i) end return 'OK'", 1, k[1], workers*depth*rounds)
+	var all sync.WaitGroup
+	for range workers {
+		w := dialWire(t, nodes[0])
+		all.Go(func() {
+			for range rounds {
+				w.send(slices.Repeat([]string{"RPOPLPUSH " + k[1] + " " + k[2]}, depth)...)
+				for range depth {
+					w.one()
+				}
+			}
+		})
+	}
+	all.Wait()
+	expect(t, clients[0], fmt.Sprint(workers*depth*rounds), "LLEN", k[2])
+	orders := nodes[1].Server.PeerNet.Served()
+	if t.Log(orders, " orders"); orders > workers*depth*rounds/3 {
+		t.Errorf("%d orders for %d moves", orders, workers*depth*rounds)
+	}
+}

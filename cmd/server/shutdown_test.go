@@ -1,0 +1,78 @@
+package server_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/cmd/server"
+)
+
+// busyShard holds a shard of the node, so that it cannot be handed over, and returns how
+// to let it go.
+func busyShard(t *testing.T, g *server.Gateway) (release func()) {
+	t.Helper()
+	for _, h := range g.Node.Env.Shards {
+		if h.RemotePrimary() == 0 {
+			eventually(t, "an idle shard", h.Mailbox.TryLock)
+			return h.Mailbox.Unlock
+		}
+	}
+	t.Fatal("the node has no shards")
+	return nil
+}
+
+// TestShutdownHandsOver: SHUTDOWN takes nothing with it, and can be called off.
+func TestShutdownHandsOver(t *testing.T) {
+	nodes, clients := members(t, 3)
+	const keys = 300
+	for i := range keys {
+		if err := clients[i%3].Set(t.Context(), fmt.Sprint("k", i), i, 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "shards everywhere", func() bool {
+		st := status(t, clients[0])
+		return st.Nodes[0].Shards == 4 && st.Nodes[1].Shards == 4
+	})
+	release := busyShard(t, nodes[1])
+	ended := make(chan error, 1)
+	shutdown := func() { ended <- clients[1].Do(t.Context(), "SHUTDOWN").Err() }
+	go shutdown()
+	eventually(t, "a node that leaves", func() bool { return memberState(t, clients[0], "n2") == "leaving" })
+	if err := clients[1].Do(t.Context(), "SHUTDOWN", "ABORT").Err(); err != nil {
+		t.Errorf("SHUTDOWN ABORT: %v", err)
+	}
+	if err := <-ended; err == nil || err.Error() != "ERR Errors trying to SHUTDOWN. Check logs." {
+		t.Errorf("a SHUTDOWN that was aborted: %v", err)
+	}
+	eventually(t, "the node back", func() bool { return memberState(t, clients[0], "n2") == "up" })
+	release()
+	if err := clients[1].Do(t.Context(), "SHUTDOWN", "ABORT").Err(); err == nil || err.Error() != "ERR No shutdown in progress." {
+		t.Errorf("nothing to abort: %v", err)
+	}
+
+	go shutdown()
+	<-nodes[1].Done()
+	for i := range keys {
+		if got := clients[2].Get(t.Context(), fmt.Sprint("k", i)).Val(); got != fmt.Sprint(i) {
+			t.Fatalf("k%d is %q", i, got)
+		}
+	}
+	if st := status(t, clients[2]); len(st.Nodes) != 2 {
+		t.Errorf("%d nodes are left", len(st.Nodes))
+	}
+	nodes[2].Shutdown(true)
+	<-nodes[2].Done()
+}
+
+// memberState returns the state of the member with this name, as a client is told.
+func memberState(t *testing.T, c *redis.Client, name string) string {
+	t.Helper()
+	for _, n := range status(t, c).Nodes {
+		if n.Name == name {
+			return n.State
+		}
+	}
+	return "gone"
+}

@@ -1,0 +1,100 @@
+package server_test
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// TestSizeOfTheCluster: a client's DBSIZE counts what was written before it in its pipeline, and nothing behind it, on
+// whichever nodes the keys are.
+func TestSizeOfTheCluster(t *testing.T) {
+	for _, portable := range []bool{false, true} {
+		_, clients := troupe(t, 3, 16, portable)
+		pipe, ctx := clients[1].Pipeline(), t.Context()
+		for i := range 40 {
+			pipe.Set(ctx, fmt.Sprint("key", i), i, 0)
+			for range 1 + i%3 {
+				pipe.DBSize(ctx)
+			}
+		}
+		replies, err := pipe.Exec(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys := int64(0)
+		for _, r := range replies {
+			if size, ok := r.(*redis.IntCmd); !ok {
+				keys++
+			} else if size.Val() != keys {
+				t.Fatalf("DBSIZE is %d after %d keys", size.Val(), keys)
+			}
+		}
+	}
+}
+
+// TestSizeIsOfOneMoment: while keys come and go in pairs, on different nodes, their number is even.
+func TestSizeIsOfOneMoment(t *testing.T) {
+	_, clients := troupe(t, 3, 16, false)
+	ctx := t.Context()
+	var writers sync.WaitGroup
+	var over atomic.Bool
+	for w := range 3 {
+		writers.Go(func() {
+			for i := 0; !over.Load(); i++ {
+				a, b := fmt.Sprint("a", w, "-", i%7), fmt.Sprint("b", w, "-", i%7)
+				if err := clients[w].MSet(ctx, a, 1, b, 2).Err(); err != nil {
+					t.Error(err)
+					return
+				}
+				clients[(w+1)%3].Rename(ctx, a, a+"x")
+				clients[(w+2)%3].Del(ctx, a+"x", b)
+			}
+		})
+	}
+	for i := range 300 {
+		if n, err := clients[i%3].DBSize(ctx).Result(); err != nil || n%2 != 0 {
+			t.Errorf("DBSIZE is %d, %v", n, err)
+			break
+		}
+	}
+	over.Store(true)
+	writers.Wait()
+}
+
+// TestScanTogether: clients of three nodes walk over all keys side by side.
+func TestScanTogether(t *testing.T) {
+	_, clients := troupe(t, 3, 16, false)
+	ctx := t.Context()
+	for i := range 300 {
+		if err := clients[0].Set(ctx, fmt.Sprint("key", i), i, 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var walks sync.WaitGroup
+	for w := range 12 {
+		walks.Go(func() {
+			for range 5 {
+				found := map[string]bool{}
+				for cursor, first := uint64(0), true; cursor != 0 || first; first = false {
+					var keys []string
+					var err error
+					if keys, cursor, err = clients[w%3].Scan(ctx, cursor, "", int64(10+w)).Result(); err != nil {
+						t.Error(err)
+						return
+					}
+					for _, k := range keys {
+						found[k] = true
+					}
+				}
+				if len(found) != 300 {
+					t.Errorf("a walk has found %d keys of 300", len(found))
+				}
+			}
+		})
+	}
+	walks.Wait()
+}

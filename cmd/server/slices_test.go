@@ -1,0 +1,161 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// TestLongCommandsHoldUpNobody: while one client's command makes a value of a million elements, others use other keys of the same
+// shards, and nobody sees a part of the value.
+func TestLongCommandsHoldUpNobody(t *testing.T) {
+	for _, c := range []struct {
+		nodes, all int
+		add, size  string
+		stores     [][]any
+	}{
+		{1, 200_000, "ZADD", "ZCARD", [][]any{{"ZUNIONSTORE", "to", 2, "a", "b"}, {"ZRANGESTORE", "range", "to", 0, -1}}},
+		{3, 1_000_000, "SADD", "SCARD", [][]any{{"SUNIONSTORE", "to", "a", "b"}}},
+	} {
+		_, clients := troupe(t, c.nodes, 4, false)
+		for i := range clients {
+			clients[i] = clients[i].WithTimeout(time.Minute)
+		}
+		addReport(t, clients[0], c.add, "a", 0, c.all/2)
+		addReport(t, clients[0], c.add, "b", c.all/2, c.all/2)
+		for _, store := range c.stores {
+			t.Run(store[0].(string), func(t *testing.T) { alongside(t, clients, store, []any{c.size, store[1]}, int64(c.all)) })
+		}
+	}
+}
+
+// fewest is how many commands others get through at least while a long one runs. It keeps them waiting some hundred times for
+// a moment each; if it kept a shard or an event loop they would get through about two.
+const fewest = 20
+
+// alongside runs a long command, whose reply is want, and others meanwhile. size asks for the size of what it makes.
+func alongside(t *testing.T, clients []*redis.Client, long, size []any, want int64) {
+	ctx, other := context.Background(), clients[len(clients)-1]
+	var over atomic.Bool
+	sizes := make(chan struct{})
+	go func() {
+		defer close(sizes)
+		for !over.Load() {
+			if n, err := other.Do(ctx, size...).Int64(); err != nil || n != 0 && n != want {
+				t.Errorf("somebody sees %d elements, error %v", n, err)
+			}
+		}
+	}()
+	ended := make(chan error)
+	go func() {
+		n, err := clients[0].Do(ctx, long...).Int64()
+		if err == nil && n != want {
+			err = fmt.Errorf("it has replied %d", n)
+		}
+		ended <- err
+	}()
+	for done := 0; ; done++ {
+		select {
+		case err := <-ended:
+			if over.Store(true); err != nil {
+				t.Error(err)
+			}
+			<-sizes
+			if t.Logf("%d commands meanwhile", done); done < fewest {
+				t.Errorf("others have only got through %d commands", done)
+			}
+			return
+		default: // keys of all shards, among them the slot of what is made
+			if err := other.Get(ctx, fmt.Sprintf("{%v}%d", long[1+done%2], done)).Err(); err != redis.Nil {
+				t.Error(err)
+			}
+		}
+	}
+}
+
+// fill makes a collection of n elements whose names are numbers from first on.
+func addReport(t *testing.T, c *redis.Client, add, key string, first, n int) {
+	const together = 10_000
+	for ; n > 0; n, first = n-together, first+together {
+		args := []any{add, key}
+		for i := first; i < first+together; i++ {
+			if args = append(args, i); add == "ZADD" {
+				args = append(args, i)
+			}
+		}
+		if err := c.Do(context.Background(), args...).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestCopiesInSlices: large values of all types come whole to keys of other shards and nodes, and other databases.
+func TestCopiesInSlices(t *testing.T) {
+	t.Setenv("TROUPE_TEST_SLICES", "50")
+	for nodes := 1; nodes <= 3; nodes += 2 {
+		_, clients := troupe(t, nodes, 4, false)
+		c, ctx := clients[0], context.Background()
+		do := func(words ...any) any {
+			t.Helper()
+			got, err := c.Do(ctx, words...).Result()
+			if err != nil && err != redis.Nil {
+				t.Fatalf("%v: %v", words, err)
+			}
+			return got
+		}
+		const n = 20_000
+		long := strings.Repeat("x", 100)
+		for i := 0; i < n; i += 1000 {
+			for _, add := range []string{"SADD", "ZADD", "HSET", "RPUSH"} {
+				words := []any{add, add}
+				for at := i; at < i+1000; at++ {
+					if add == "ZADD" {
+						words = append(words, at%77)
+					}
+					if words = append(words, fmt.Sprint(at, long)); add == "HSET" {
+						words = append(words, at)
+					}
+				}
+				do(words...)
+			}
+		}
+		for range 300 {
+			do("XADD", "XADD", "*", "f", long)
+		}
+		do("XGROUP", "CREATE", "XADD", "group", "0")
+		do("XREADGROUP", "GROUP", "group", "me", "COUNT", 20, "STREAMS", "XADD", ">")
+		for _, kind := range []string{"SADD", "ZADD", "HSET", "RPUSH", "XADD"} {
+			look := func(key string) string {
+				words := map[string][]any{
+					"SADD": {"SORT", key, "ALPHA"}, "ZADD": {"ZRANGE", key, 0, -1, "WITHSCORES"}, "HSET": {"HGETALL", key},
+					"RPUSH": {"LRANGE", key, 0, -1}, "XADD": {"XINFO", "STREAM", key, "FULL", "COUNT", 0},
+				}[kind]
+				return fmt.Sprint(do("OBJECT", "ENCODING", key), do("PEXPIRETIME", key), do(words...))
+			}
+			do("PEXPIREAT", kind, 99_999_999_999_999)
+			want := look(kind)
+			do("SET", kind+":1", "in the way")
+			do("COPY", kind, kind+":1", "REPLACE")
+			do("COPY", kind, kind+":2")
+			do("RENAME", kind+":2", kind+":3")
+			do("COPY", kind, kind, "DB", 1)
+			do("MOVE", kind+":1", 1)
+			if got := do("EXISTS", kind+":2"); got != int64(0) {
+				t.Errorf("%s is there after RENAME", kind)
+			}
+			do("SWAPDB", 0, 1)
+			if got := look(kind) == want && look(kind+":1") == want; !got {
+				t.Errorf("%d nodes: a copy of the %s in another database differs", nodes, kind)
+			}
+			do("SWAPDB", 0, 1)
+			if look(kind+":3") != want || look(kind) != want {
+				t.Errorf("%d nodes: a copy of the %s differs", nodes, kind)
+			}
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package server_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// TestSlowlogOfAllNodes: any node shows the slow commands and latencies of all, the latest first, and empties all logs.
+func TestSlowlogOfAllNodes(t *testing.T) {
+	nodes, clients := troupe(t, 3, 6, false)
+	ctx := t.Context()
+	if err := clients[0].SlowLogGet(ctx, 1).Err(); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range clients { // these nodes have no catalog, which would tell the others
+		if err := c.Do(ctx, "CONFIG", "SET", "latency-monitor-threshold", 900, "slowlog-log-slower-than", 900000).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	seconds := []string{"1", "1.0", "1.00"}
+	for i, c := range clients {
+		limits := *nodes[i].Server.Limits.Load()
+		limits.Debug = session.DebugAll
+		nodes[i].Server.Limits.Store(&limits)
+		if err := c.Do(ctx, "DEBUG", "SLEEP", seconds[i]).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range clients {
+		list, err := c.SlowLogGet(ctx, 3).Result()
+		if err != nil || len(list) != 3 {
+			t.Fatalf("%d entries, %v", len(list), err)
+		}
+		for i, e := range list {
+			if want := seconds[2-i]; len(e.Args) != 3 || e.Args[2] != want || e.Duration < 900*time.Millisecond {
+				t.Errorf("entry %d is %v, %v, want DEBUG SLEEP %s", i, e.Args, e.Duration, want)
+			}
+		}
+	}
+	if list, err := clients[1].Do(ctx, "LATENCY", "HISTORY", "command").Slice(); len(list) < 2 || err != nil { // 3 seconds or fewer
+		t.Errorf("latencies %v, %v", list, err)
+	}
+	if n, err := clients[1].Do(ctx, "LATENCY", "RESET").Int(); n != 1 || err != nil {
+		t.Errorf("%d events reset, %v", n, err)
+	}
+	if list, err := clients[0].Do(ctx, "LATENCY", "LATEST").Slice(); len(list) > 0 || err != nil {
+		t.Errorf("latencies %v, %v after RESET", list, err)
+	}
+	if err := clients[2].Do(ctx, "SLOWLOG", "RESET").Err(); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := clients[1].Do(ctx, "SLOWLOG", "LEN").Int(); n > 0 || err != nil {
+		t.Errorf("%d entries after RESET, %v", n, err)
+	}
+}

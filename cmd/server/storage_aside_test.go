@@ -1,0 +1,114 @@
+//go:build linux
+
+package server_test
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// allocated returns the disk space that the files in dir occupy, including space that is reserved beyond their ends.
+func allocated(dir string) (bytes int64) {
+	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return nil
+		}
+		if info, err := e.Info(); err == nil {
+			bytes += info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+		return nil
+	})
+	return bytes
+}
+
+func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
+	t.Parallel()
+	const reserved, keepSize = 16 << 20, 1
+	configs, dir := founders(t, 1), t.TempDir()
+	configs[0].Cluster.Dir = dir
+	nodes, clients := maxIdleChunks(t, configs)
+	mustDo(t, clients[0], "SET", "k", "v")
+	nodes[0].Stop()
+	// A process that is killed leaves its reservation behind.
+	segment, err := os.OpenFile(filepath.Join(dir, "data", "0000000000000000.log"), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer segment.Close()
+	if err := syscall.Fallocate(int(segment.Fd()), keepSize, 0, reserved); err != nil {
+		t.Skip("this file system cannot reserve space:", err)
+	}
+	nodes, clients = maxIdleChunks(t, configs)
+	mustDo(t, clients[0], "GET", "k")
+	nodes[0].Stop()
+	if n := allocated(filepath.Join(dir, "data")); n > reserved/2 {
+		t.Errorf("one key occupies %d bytes", n)
+	}
+}
+
+func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
+	t.Parallel()
+	configs := founders(t, 3)
+	for i := range configs {
+		configs[i].Cluster.Dir = t.TempDir()
+	}
+	nodes, clients := maxIdleChunks(t, configs)
+	defer nodes[0].Stop()
+	defer nodes[1].Stop()
+	mustDo(t, clients[0], "SET", "k", "v")
+	eventually(t, "replicas of the third node", func() bool {
+		st := status(t, clients[0])
+		return len(st.Moves) == 0 && st.Nodes[2].Shards == 4 && len(st.Nodes[2].InSync) > 0 && len(st.Voters) == 3 &&
+			st.Nodes[1].Shards == 4 && len(st.Nodes[1].InSync) > 0
+	})
+	nodes[2].Stop()
+	eventually(t, "the failover", func() bool {
+		for _, n := range status(t, clients[0]).Nodes {
+			if n.Name == configs[2].Cluster.Name {
+				return n.Shards == 0
+			}
+		}
+		return false
+	})
+	var said told
+	configs[2].Progress = said.say
+	nodes, _ = maxIdleChunks(t, configs[2:])
+	defer nodes[0].Stop()
+	eventually(t, "the removal of the old data", func() bool {
+		left, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-given-up-*"))
+		return len(left) == 0
+	})
+	if !strings.Contains(said.text(), "data-given-up-") {
+		t.Errorf("no data was set aside: %s", said.text())
+	}
+}
+
+func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
+	t.Parallel()
+	configs, dir := founders(t, 1), t.TempDir()
+	configs[0].Cluster.Dir = dir
+	aside := func(i int) string { return filepath.Join(dir, fmt.Sprint("data-given-up-", i)) }
+	for i := range 4 {
+		identity, at := filepath.Join(aside(i), "identity"), time.Unix(int64(1+i), 0)
+		if err := errors.Join(os.Mkdir(aside(i), 0o700), os.WriteFile(identity, nil, 0o600), os.Chtimes(identity, at, at)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	nodes, _ := maxIdleChunks(t, configs)
+	eventually(t, "the removal of the oldest directories", func() bool {
+		_, err := os.Stat(aside(1))
+		return err != nil
+	})
+	nodes[0].Stop()
+	if left, _ := filepath.Glob(filepath.Join(dir, "data-given-up-*")); !slices.Equal(left, []string{aside(2), aside(3)}) {
+		t.Errorf("left: %v", left)
+	}
+}

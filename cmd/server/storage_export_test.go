@@ -1,0 +1,21 @@
+package server
+
+import (
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/replay"
+)
+
+// Log returns the node's log, nil if there is none.
+func (g *Gateway) Log() *changelog.Log { return g.storage.log }
+
+// TakeCopy ends the copy that the node has of another process's shards.
+func (g *Gateway) TakeCopy(of topology.IncarnationID) (*replay.State, error) {
+	return g.storage.replication.Promote(of)
+}
+
+// RememberedOutcomes returns the number of finished transactions that a node remembers.
+func RememberedOutcomes(g *Gateway) int { return len(g.sagas.Outcomes()) }
+
+// HasExpiredOutcomes reports whether a node has begun to expire the outcomes in its log.
+func HasExpiredOutcomes(g *Gateway) bool { return g.storage.nextExpiry.Load() != 0 }

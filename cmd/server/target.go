@@ -1,0 +1,44 @@
+package server
+
+import (
+	"net"
+	"slices"
+
+	"github.com/troupedb/troupe/gateway/suggest"
+)
+
+// clientTarget returns the address at which a client reaches this node, and the files that it needs for TLS. It
+// prefers a port without TLS, because that needs no files.
+func clientTarget(l *ListenInfo, cfg *Config) suggest.Target {
+	if l.Port == 0 && l.TLSPort == 0 {
+		return suggest.Target{Socket: l.Socket}
+	}
+	t := suggest.Target{Host: l.Hosts[0], Port: l.Port}
+	anyAddress := net.ParseIP(t.Host).IsUnspecified()
+	switch {
+	case cfg.Cluster != nil && (anyAddress || slices.Contains(l.Hosts, cfg.Cluster.Host)):
+		t.Host = cfg.Cluster.Host
+	case anyAddress:
+		t.Host = "127.0.0.1"
+	}
+	if l.Port == 0 {
+		t.Port, t.TLS, t.Files = l.TLSPort, true, cfg.ClientFiles
+	}
+	return t
+}
+
+// Target returns how a client reaches this node, for the commands that the node suggests.
+func (g *Gateway) Target() suggest.Target {
+	if g.Server == nil {
+		return suggest.Target{}
+	}
+	return g.Server.Target()
+}
+
+// completing returns a function that completes the suggested commands in a message before it calls say.
+func (g *Gateway) withTarget(notify func(string)) func(string) {
+	if notify == nil {
+		return nil
+	}
+	return func(text string) { notify(g.Target().Complete(text)) }
+}

@@ -1,0 +1,33 @@
+package server
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+// TestTopics: each topic of messages between nodes has a letter of its own.
+func TestTopics(t *testing.T) {
+	files, _ := filepath.Glob("*.go")
+	for _, folder := range []string{"session", "pubsub", "conn", "settings", "tracking", "export", "importer"} {
+		more, _ := filepath.Glob(filepath.Join(folder, "*.go"))
+		files = append(files, more...)
+	}
+	topic, found := regexp.MustCompile(`(\w+)\s+peer\.Topic = ('.')`), map[string]string{}
+	for _, name := range files {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range topic.FindAllStringSubmatch(string(text), -1) {
+			if other := found[m[2]]; other != "" {
+				t.Errorf("%s and %s are both %s", m[1], other, m[2])
+			}
+			found[m[2]] = m[1]
+		}
+	}
+	if len(found) < 5 {
+		t.Errorf("only %d topics were found", len(found))
+	}
+}

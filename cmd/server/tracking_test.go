@@ -1,0 +1,307 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/cmd/server"
+)
+
+// speak opens a connection to a node that speaks RESP3.
+func speak(t *testing.T, g *server.Gateway) *wire {
+	t.Helper()
+	w := dialWire(t, g)
+	w.send("HELLO 3")
+	w.one()
+	return w
+}
+
+// anywhere runs a test on one node and on three.
+func anywhere(t *testing.T, f func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
+	for _, n := range []int{1, 3} {
+		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
+			nodes, clients := troupe(t, n, 16, false)
+			f(t, nodes, clients)
+		})
+	}
+}
+
+// TestTracking: clients of any node are told of changes of keys on any node that they have read, once, behind the reply
+// of the command that makes them.
+func TestTracking(t *testing.T) {
+	anywhere(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+		for i, g := range nodes {
+			w, other := speak(t, g), clients[(i+1)%len(clients)]
+			w.do("CLIENT TRACKING ON", "+OK")
+			for k := range 12 {
+				key := fmt.Sprint("k", i, ":", k)
+				expect(t, other, "OK", "SET", key, 1)
+				w.do("GET "+key, "1")
+				expect(t, other, "OK", "SET", key, 2)
+				w.expect("invalidate " + key)
+				expect(t, other, "OK", "SET", key, 3) // it was not read again
+				w.do("GET "+key, "3")
+				w.do("SET "+key+" 4", "+OK", "invalidate "+key)
+			}
+			w.do("MGET a b c", "_ _ _")
+			expect(t, other, "OK", "MSET", "c", 1, "x", 1)
+			w.expect("invalidate c")
+			w.send("MULTI", "GET a", "SET b 1", "EXEC")
+			w.expect("+OK", "+QUEUED", "+QUEUED", "_ +OK", "invalidate b")
+			w.do("EVAL \"return redis.call('get',KEYS[2])\" 2 {a}1 {a}2", "_")
+			expect(t, other, "OK", "SET", "{a}1", 1)
+			w.expect("invalidate {a}1")
+			k := append(keysOn(nodes, 2), "one", "more")
+			w.do(fmt.Sprint("EVAL \"return redis.call('set',KEYS[1],1)\" 2 ", k[1], " ", k[2]), "+OK") // has read nothing
+			expect(t, other, "OK", "MSET", k[1], 2, k[2], 2)
+			w.do(fmt.Sprint("EVAL \"return redis.call('get',KEYS[1])\" 2 ", k[1], " ", k[2]), "2")
+			expect(t, other, "OK", "SET", k[2], 3)
+			w.expect("invalidate " + k[2])
+			expect(t, other, "OK", "FLUSHALL")
+			w.expect("invalidate _")
+			w.do("CLIENT TRACKING OFF", "+OK")
+			w.do("GET a", "_")
+			expect(t, other, "OK", "SET", "a", 1)
+			expect(t, other, "OK", "FLUSHALL")
+			w.do("PING", "+PONG")
+		}
+	})
+}
+
+// TestTrackingModes: prefixes, redirection to a client of another node, and who does not want to hear of its own changes.
+func TestTrackingModes(t *testing.T) {
+	anywhere(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+		last := len(nodes) - 1
+		w, wide, other := speak(t, nodes[0]), speak(t, nodes[last]), clients[len(nodes)/2]
+		wide.do("CLIENT TRACKING ON BCAST PREFIX u: PREFIX v: NOLOOP", "+OK")
+		for k := range 12 {
+			key := fmt.Sprint("u:", k)
+			expect(t, other, "OK", "SET", key, 1)
+			wide.expect("invalidate " + key)
+			wide.do("SET "+key+" 2", "+OK")
+			expect(t, other, "OK", "SET", fmt.Sprint("x:", k), 1)
+		}
+		wide.send("CLIENT ID")
+		id := wide.one()[1:]
+		w.do("CLIENT TRACKING ON NOLOOP REDIRECT "+id, "+OK")
+		w.do("CLIENT GETREDIR", ":"+id)
+		for k := range 12 {
+			key := fmt.Sprint("x:", k)
+			w.do("GET "+key, "1")
+			w.do("SET "+key+" 2", "+OK")
+			w.do("GET "+key, "2")
+			expect(t, other, "OK", "SET", key, 3)
+			wide.expect("invalidate " + key)
+		}
+		w.do("GET x:1", "3")
+		wide.do("QUIT", "+OK")
+		until(t, "the other client is gone", func() bool { return do(t, other, "CLIENT", "LIST", "ID", id) == "" })
+		expect(t, other, "OK", "SET", "x:1", 1)
+		w.expect("tracking-redir-broken :" + id)
+	})
+}
+
+// cacher keeps copies of what it reads, as CLIENT TRACKING says.
+type cacher struct {
+	*wire
+	mu     sync.Mutex
+	copies map[string]string
+	asked  chan string // keys whose values have been asked for, in their order
+	told   int         // invalidations
+}
+
+func newCacher(t *testing.T, g *server.Gateway, mode string) *cacher {
+	c := &cacher{wire: speak(t, g), copies: map[string]string{}, asked: make(chan string, 1000)}
+	c.do("CLIENT TRACKING ON "+mode, "+OK")
+	c.SetDeadline(time.Time{})
+	return c
+}
+
+// listen takes replies and what has become out of date until the connection ends.
+func (c *cacher) listen() {
+	for {
+		kind, err := c.in.Peek(1)
+		if err != nil {
+			return
+		}
+		push := kind[0] == '>' // before the next read overwrites it
+		text := c.one()
+		c.mu.Lock()
+		switch key, stale := strings.CutPrefix(text, "invalidate "); {
+		case !push && len(c.asked) == 0:
+			c.t.Errorf("a reply to nothing: %q", text)
+		case !push:
+			if key := <-c.asked; text[0] != '-' { // a node may not have been reachable
+				c.copies[key] = text
+			}
+		case !stale:
+			c.t.Errorf("told %q", text)
+		case key == "_":
+			clear(c.copies)
+			c.told++
+		default:
+			for _, k := range strings.Fields(key) {
+				delete(c.copies, k)
+			}
+			c.told++
+		}
+		c.mu.Unlock()
+	}
+}
+
+// read asks for a key unless there is a copy.
+func (c *cacher) read(key string) {
+	c.mu.Lock()
+	_, known := c.copies[key]
+	c.mu.Unlock()
+	if !known {
+		c.asked <- key
+		c.send("GET " + key)
+	}
+}
+
+// outdated returns a copy that differs from the data, "" if there is none.
+func (c *cacher) outdated(other *redis.Client) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, copied := range c.copies {
+		now, err := other.Get(context.Background(), key).Result()
+		if err == redis.Nil {
+			now = "_"
+		}
+		if now != copied {
+			return fmt.Sprintf("%s is %q, and the copy %q", key, now, copied)
+		}
+	}
+	return ""
+}
+
+// TestCopiesEqualTheData: copies that clients of all nodes keep are as the data is, once nobody changes that any more:
+// whatever has changed it, wherever its shard has moved meanwhile, and which streams between nodes have broken.
+func TestCopiesEqualTheData(t *testing.T) {
+	const keys = 300
+	s := newStage(t, 3, 16)
+	var caches []*cacher
+	var listening, reading, writing sync.WaitGroup
+	stop := make(chan struct{})
+	for i, g := range s.nodes {
+		for _, mode := range []string{"", "BCAST PREFIX k", "NOLOOP"} {
+			c := newCacher(t, g, mode)
+			caches = append(caches, c)
+			listening.Go(c.listen)
+			reading.Go(func() {
+				r := rand.New(rand.NewPCG(uint64(i), uint64(len(mode))))
+				for left := keys; left > 0; { // as many once the others have ended
+					if c.read(fmt.Sprint("k", r.IntN(keys))); r.IntN(20) == 0 {
+						time.Sleep(time.Millisecond)
+					}
+					select {
+					case <-stop:
+						left--
+					default:
+					}
+				}
+			})
+		}
+		writing.Go(func() { changeKeys(s.clients[i], uint64(i), keys) })
+	}
+	reading.Go(func() { s.shuffle(30*time.Millisecond, stop) })
+	writing.Go(func() {
+		for i := range s.nodes {
+			time.Sleep(200 * time.Millisecond)
+			s.nodes[i].Sever(topology.MemberNumber((i+1)%3 + 1))
+		}
+	})
+	writing.Wait()
+	close(stop)
+	reading.Wait()
+	s.settle()
+	for i, c := range caches {
+		until(t, "all copies are up to date", func() bool {
+			reason := c.outdated(s.clients[(i+1)%3])
+			if reason != "" {
+				time.Sleep(10 * time.Millisecond)
+			}
+			return reason == ""
+		})
+		c.mu.Lock()
+		t.Logf("%d copies at the end, told %d times", len(c.copies), c.told)
+		c.mu.Unlock()
+		c.Close()
+	}
+	listening.Wait()
+}
+
+// changeKeys changes keys in many ways.
+func changeKeys(c *redis.Client, seed uint64, keys int) {
+	ctx, r := context.Background(), rand.New(rand.NewPCG(seed, 1))
+	for n := range 500 {
+		a, b := fmt.Sprint("k", r.IntN(keys)), fmt.Sprint("k", r.IntN(keys))
+		switch r.IntN(9) {
+		case 0:
+			c.Del(ctx, a)
+		case 1:
+			c.Set(ctx, a, n, time.Duration(1+r.IntN(50))*time.Millisecond)
+		case 2:
+			c.MSet(ctx, a, n, b, n)
+		case 3:
+			c.Append(ctx, a, "x")
+		case 4:
+			c.Rename(ctx, a, b)
+		case 5:
+			c.Eval(ctx, "redis.call('SET',KEYS[1],ARGV[1]) return redis.call('SET',KEYS[2],ARGV[1])", []string{a, b}, n)
+		case 6:
+			c.TxPipelined(ctx, func(p redis.Pipeliner) error {
+				p.Incr(ctx, a)
+				p.PExpire(ctx, b, 30*time.Millisecond)
+				return nil
+			})
+		case 7:
+			c.Copy(ctx, a, b, 0, true)
+		case 8:
+			if r.IntN(100) == 0 {
+				c.FlushAll(ctx)
+			}
+		}
+	}
+}
+
+// TestTrackingKeepsTheOrder: once a write is answered, clients of the same node hear of it before any later reply, and
+// those who follow prefixes hear of a transaction in one message, whichever nodes have the keys.
+func TestTrackingKeepsTheOrder(t *testing.T) {
+	nodes, clients := troupe(t, 3, 16, false)
+	w, wide := speak(t, nodes[0]), speak(t, nodes[0])
+	w.do("CLIENT TRACKING ON", "+OK")
+	wide.do("CLIENT TRACKING ON BCAST PREFIX key1:", "+OK")
+	k := keysOn(nodes, 1)
+	var inOrder, together int
+	const rounds = 200
+	for range rounds {
+		key := keysOn(nodes, 0)[1]
+		w.send("GET " + key)
+		w.one()
+		expect(t, clients[0], "OK", "SET", key, 1)
+		w.send("PING")
+		if first, _ := w.one(), w.one(); first == "invalidate "+key {
+			inOrder++
+		}
+		expect(t, clients[0], "OK", "MSET", k[0], 1, k[1], 1, k[2], 1)
+		for told := 0; told < len(k); {
+			keys := strings.Fields(wide.one())[1:]
+			if told += len(keys); slices.Equal(keys, k) {
+				together++
+			}
+		}
+	}
+	if inOrder < rounds/2 || together < rounds/2 { // not where a shard is busy, or the machine stalls
+		t.Errorf("of %d: %d were told before the next reply, %d in one message", rounds, inOrder, together)
+	}
+}

@@ -1,0 +1,321 @@
+package server_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/cmd/server"
+	resp "github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// visitor is a connection whose replies are compared as text.
+type visitor struct {
+	*resp.Conn
+	t *testing.T
+}
+
+// visit connects to a node, and logs in if there are words for AUTH.
+func visit(t *testing.T, g *server.Gateway, auth ...string) visitor {
+	t.Helper()
+	c, err := resp.Dial(g.Addr().String(), long)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	v := visitor{c, t}
+	if len(auth) > 0 {
+		v.expect("AUTH "+strings.Join(auth, " "), "OK")
+	}
+	return v
+}
+
+func flat(v resp.Value) string {
+	parts := []string{string(v.Text)}
+	for _, e := range v.Elems {
+		parts = append(parts, flat(e))
+	}
+	return strings.TrimSpace(strings.Join(parts, " "))
+}
+
+// expect sends an inline command, or none, and looks for want in the next reply. The end of the connection is "closed".
+func (v visitor) expect(line, want string) string {
+	v.t.Helper()
+	if line != "" {
+		_ = v.SendRaw([]byte(line + "\r\n"))
+	}
+	began := time.Now()
+	reply, err := v.Read(long)
+	got := flat(reply)
+	if err != nil && time.Since(began) < long {
+		got = "closed"
+	}
+	if !strings.Contains(got, want) {
+		v.t.Errorf("%s: got %q, want %q", line, got, want)
+	}
+	return got
+}
+
+func aclFile(t *testing.T, text string) string {
+	name := filepath.Join(t.TempDir(), "users.acl")
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+func TestUsersOfACluster(t *testing.T) {
+	configs := founders(t, 3)
+	for i := range configs {
+		configs[i].Cluster.Expect = 2
+		configs[i].Users.File = aclFile(t, "user default off\nuser admin on >a ~* &* +@all\nuser old on >o +@all\n")
+	}
+	nodes, _ := maxIdleChunks(t, configs[:2])
+	t.Cleanup(nodes[0].Stop)
+	t.Cleanup(nodes[1].Stop)
+	admin := visit(t, nodes[0], "admin", "a")
+	admin.expect("ACL DELUSER old", "1")
+	admin.expect("ACL SETUSER app on >p ~app:* &news +@all", "OK")
+
+	configs[2].Cluster.Expect = 0
+	late, _ := maxIdleChunks(t, configs[2:])
+	t.Cleanup(late[0].Stop)
+	nodes = append(nodes, late[0])
+	first := visit(t, late[0]) // its file is out of date
+	first.expect("GET app:1", "NOAUTH")
+	first.expect("AUTH old o", "WRONGPASS")
+	first.expect("AUTH app p", "OK")
+
+	for i := range 10 { // a change holds everywhere once it is answered
+		admin.expect("ACL SETUSER app "+[]string{"-echo", "+echo"}[i%2], "OK")
+		first.expect("ECHO allowed", []string{"NOPERM", "allowed"}[i%2])
+	}
+	changesAtOnce(t, nodes)
+	scriptsObey(t, nodes)
+
+	admin.expect("ACL SAVE", "OK")
+	if text, _ := os.ReadFile(configs[2].Users.File); !strings.Contains(string(text), "user app on #") || strings.Contains(string(text), "user old") {
+		t.Errorf("another node's file after ACL SAVE:\n%s", text)
+	}
+	listens, waits := visit(t, nodes[1], "app", "p"), visit(t, nodes[1], "app", "p")
+	listens.expect("SUBSCRIBE news", "subscribe")
+	waits.expect("PING\r\nBLPOP app:list 0", "PONG")
+	admin.expect("ACL SETUSER app resetchannels", "OK")
+	listens.expect("", "closed")
+	first.expect("ACL DELUSER app", "1")
+	first.expect("", "closed")
+	waits.expect("", "closed")
+	admin.expect("ACL LOAD", "OK")
+	visit(t, nodes[2], "app", "p")
+}
+
+// changesAtOnce: of changes to one user at all nodes at the same time, none is lost.
+func changesAtOnce(t *testing.T, nodes []*server.Gateway) {
+	var all sync.WaitGroup
+	for n, g := range nodes {
+		c := visit(t, g, "admin", "a")
+		all.Go(func() {
+			for i := range 5 {
+				c.expect(fmt.Sprintf("ACL SETUSER many (~key%d%d)", n, i), "OK")
+			}
+		})
+	}
+	all.Wait()
+	if got := visit(t, nodes[0], "admin", "a").expect("ACL GETUSER many", ""); strings.Count(got, "~key") != 5*len(nodes) {
+		t.Errorf("got %s", got)
+	}
+}
+
+// scriptsObey: a script has its user's rules whether it runs at the client's node, at another one, or over several. It runs
+// once, and is logged once.
+func scriptsObey(t *testing.T, nodes []*server.Gateway) {
+	admin := visit(t, nodes[0], "admin", "a")
+	admin.expect("ACL LOG RESET", "OK")
+	const steal = `EVAL "redis.call('incr', KEYS[1]) return redis.call('get', '{' .. KEYS[1] .. '}')"`
+	admin.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('steal', function(k) return redis.call('get', '{' .. k[1] .. '}') end)"`, "l")
+	var all sync.WaitGroup
+	for i := range 12 {
+		c := visit(t, nodes[i%2], "app", "p")
+		all.Go(func() {
+			key := fmt.Sprint("app:", i)
+			c.expect(steal+" 1 "+key, "can't access")
+			c.expect(steal+" 3 "+key+" app:x app:y", "can't access")
+			c.expect("MULTI\r\n"+steal+" 1 "+key+"\r\nEXEC", "OK")
+			c.expect("", "QUEUED")
+			c.expect("", "can't access")
+			c.expect("GET "+key, "3")
+			c.expect("FCALL steal 1 "+key, "can't access")
+			c.expect(`EVAL "return tostring(redis.acl_check_cmd('get', 'other'))" 1 `+key, "false")
+			c.expect("SORT "+key+"l GET {"+key+"l}*", "insufficient ACL")
+		})
+	}
+	all.Wait()
+	if got := admin.expect("ACL LOG 100", "user=app"); strings.Count(got, "count 4 reason key context lua") != 12 {
+		t.Errorf("got %s", got)
+	}
+}
+
+func aloneConfig() server.Config {
+	cfg := server.DefaultConfig()
+	cfg.Port, cfg.Loops, cfg.Logger = 0, 1, slog.New(slog.DiscardHandler)
+	return cfg
+}
+
+func startAlone(t *testing.T, cfg server.Config) *server.Gateway {
+	t.Helper()
+	g, err := server.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(g.Stop)
+	return g
+}
+
+// TestUsersOverARestart: the catalog on the disk has the users. A node that is alone goes by its configuration, as Redis does.
+func TestUsersOverARestart(t *testing.T) {
+	cfg := founders(t, 1)[0]
+	cfg.Cluster.Dir = t.TempDir()
+	for _, run := range []struct {
+		users      []string
+		line, want string
+	}{
+		{nil, "ACL SETUSER kept", "OK"},
+		{nil, "ACL USERS", "default kept"},
+		{[]string{"given on"}, "ACL USERS", "default given"},
+	} {
+		cfg.Users.Lines = run.users
+		nodes, _ := maxIdleChunks(t, []server.Config{cfg})
+		visit(t, nodes[0]).expect(run.line, run.want)
+		nodes[0].Stop()
+	}
+}
+
+func TestACLFile(t *testing.T) {
+	cfg := aloneConfig()
+	cfg.RequirePass, cfg.Users.File = "secret", aclFile(t, "user a on\nuser b hunter2\nuser a off")
+	if _, err := server.Start(cfg); err == nil || !strings.HasSuffix(err.Error(), "users.acl:2: Syntax error. WARNING: Duplicate user 'a' found on line 3.") {
+		t.Errorf("got %v", err)
+	}
+	cfg.Users.File = aclFile(t, "# a comment\nuser a on %R~* %W~* ~x (+get ~y)\r\n")
+	c := visit(t, startAlone(t, cfg))
+	c.expect("PING", "NOAUTH") // a file without the default user does not open the node
+	c.expect("AUTH secret", "OK")
+	before := c.expect("ACL LIST", "user a on %RW~* ~x resetchannels -@all (~y resetchannels -@all +get)")
+	c.expect("ACL SAVE", "OK")
+	c.expect(`ACL SETUSER odd "(~a) +get)"`, "OK")
+	c.expect("ACL SAVE", "could not be read again")
+	c.expect("ACL LOAD", "OK")
+	c.expect("ACL LIST", before)
+}
+
+// TestNoKeySlipsBy: redis-server 7.0.15 allows these, as its key specs overlook a key.
+func TestNoKeySlipsBy(t *testing.T) {
+	cfg := aloneConfig()
+	cfg.Users.Lines = []string{"app on nopass +@all ~[gs]*"}
+	c := visit(t, startAlone(t, cfg), "app", "x")
+	for _, line := range []string{
+		"GEORADIUS g 0 0 1 km STORE s STORE other",
+		"GEORADIUSBYMEMBER g m 1 km STOREDIST s STOREDIST other",
+		"SORT s STORE get STORE other",
+		"XREADGROUP COUNT 1 GROUP g streams streams other >",
+		"PFMERGE other",
+	} {
+		c.expect(line, "NOPERM")
+	}
+	c.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
+	c.expect("ACL SETUSER u >hunter2", "OK")
+	c.expect("SLOWLOG GET 1", "ACL SETUSER (redacted) (redacted)")
+}
+
+func TestGuessingIsLimited(t *testing.T) {
+	cfg := aloneConfig()
+	cfg.RequirePass, cfg.Settings = "secret", map[string]string{"auth-max-failures": "3"}
+	g := startAlone(t, cfg)
+	for range 5 {
+		visit(t, g).expect("AUTH old", "WRONGPASS")
+	}
+	admin := visit(t, g, "secret")
+	visit(t, g).expect("AUTH a", "WRONGPASS")
+	visit(t, g).expect("HELLO 3 AUTH default b", "WRONGPASS")
+	visit(t, g).expect("AUTH secret", "too many wrong passwords")
+	admin.expect("CONFIG SET auth-max-failures 0", "OK")
+	visit(t, g, "secret")
+}
+
+// TestConsoleUsers: on the page a user sees only its own keys, also among hot keys and slow commands.
+func TestConsoleUsers(t *testing.T) {
+	g, base := paged(t, "secret")
+	admin := visit(t, g, "secret")
+	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
+	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
+	var in struct{ Token string }
+	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text), &in) != nil {
+		t.Fatal(text)
+	}
+	ask := func(path, line string) (int, string) {
+		method := map[bool]string{true: "GET", false: "POST"}[line == ""]
+		return fetch(t, method, base+path, fmt.Sprintf(`{"line":%q}`, line), "Authorization", "Bearer "+in.Token)
+	}
+	for _, c := range [][2]string{{"/view"}, {"/names"}, {"/run", "SLOWLOG GET"}, {"/run", "KEYS *"}, {"/run", "SCAN 0 COUNT 100000"}} {
+		for text, end := "", time.Now().Add(long); !strings.Contains(text, "shop:"); {
+			for i := range 200 {
+				admin.expect([]string{"SET bank:1 x", "SET shop:1 x"}[i%2], "OK")
+			}
+			if _, text = ask(c[0], c[1]); strings.Contains(text, "bank") || time.Now().After(end) {
+				t.Fatalf("%s: %s", c, text)
+			}
+		}
+	}
+	if _, text := ask("/run", "GET bank:1"); !strings.Contains(text, "NOPERM") {
+		t.Error(text)
+	}
+	for _, c := range []struct {
+		rules, path string
+		want        int
+	}{
+		{"", "/log", http.StatusForbidden},
+		{"allkeys", "/log", http.StatusOK},
+		{"-info", "/view", http.StatusUnauthorized},
+		{"+info off", "/view", http.StatusUnauthorized},
+		{"on resetpass >q", "/view", http.StatusUnauthorized},
+	} {
+		admin.expect("ACL SETUSER one "+c.rules, "OK")
+		if code, text := ask(c.path, ""); code != c.want {
+			t.Errorf("%s after %q: %d %s", c.path, c.rules, code, text)
+		}
+	}
+}
+
+// TestConsoleHidesForeignKeys tries the commands that can name a key without having it as an argument.
+func TestConsoleHidesForeignKeys(t *testing.T) {
+	g, base := paged(t, "secret")
+	admin := visit(t, g, "secret")
+	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
+	admin.expect("ACL SETUSER other on >p ~bank:1 +@all", "OK")
+	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
+	admin.expect("SET bank:1 x", "OK")
+	admin.expect("EVAL return(ARGV[1]) 1 shop:1 bank:1", "bank:1")
+	admin.expect("SORT shop:1 BY bank:* STORE shop:2", "0")
+	var in struct{ Token string }
+	if _, text := fetch(t, "POST", base+"/login", `{"user":"one","password":"p"}`); json.Unmarshal([]byte(text), &in) != nil {
+		t.Fatal(text)
+	}
+	for _, line := range []string{
+		"RANDOMKEY", "SLOWLOG GET 100", fmt.Sprint("CLUSTER GETKEYSINSLOT ", slot.Of([]byte("bank:1")), " 10"),
+		`EVAL "return redis.call('KEYS', '*')" 0`, `EVAL_RO "return redis.call('RANDOMKEY')" 1 shop:1`,
+		"ACL LIST", "ACL GETUSER other", "ACL LOG", "TROUPE FIGURES 1 0 NAMES", "HOTKEYS GET", "CLIENT LIST",
+	} {
+		order := fmt.Sprintf(`{"line":%q,"unlocked":true}`, line)
+		if _, text := fetch(t, "POST", base+"/run", order, "Authorization", "Bearer "+in.Token); strings.Contains(text, "bank") {
+			t.Errorf("%s: %s", line, text)
+		}
+	}
+}

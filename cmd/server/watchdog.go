@@ -1,0 +1,114 @@
+package server
+
+import (
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/cluster"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+const (
+	// probeInterval is how often the watchdog probes each event loop and shard. The setting stall-timeout, which is in
+	// seconds, counts these intervals.
+	probeInterval = time.Second
+	// stallWarningIntervals is the number of intervals after which a blocked node reports itself as not ready.
+	stallWarningIntervals = 5
+)
+
+// watchdog detects event loops and shards that make no progress. It posts a function to each of them and waits for it
+// to run, so commands pay nothing for it. It counts its own ticks instead of reading a clock, because the time in
+// which the whole process was paused or not scheduled says nothing about one loop.
+type watchdog struct {
+	g      *Gateway
+	probes map[string]*probe // By the name of the loop or shard.
+	worst  string            // The name of the probe that has waited longest in this tick.
+	waited int               // For how many intervals it has waited.
+}
+
+// probe tracks the one outstanding function of a loop or shard.
+type probe struct {
+	pending atomic.Bool
+	waited  int
+}
+
+// runWatchdog runs until the node stops. It has its own goroutine because the gateway's actor runs the messages of
+// shards, and so can be blocked together with them.
+func (g *Gateway) runWatchdog() {
+	w := &watchdog{g: g, probes: map[string]*probe{}}
+	ticker := time.NewTicker(probeInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			w.probeAll()
+			w.publish()
+		case <-g.ticks.stop:
+			return
+		}
+	}
+}
+
+func (w *watchdog) probeAll() {
+	w.worst, w.waited = "", 0
+	for i, post := range eventloop.Loops(w.g.driver) {
+		w.probe("event loop "+strconv.Itoa(i), post)
+	}
+	if replicator := w.g.storage.replication; replicator != nil {
+		for _, post := range replicator.Loops() {
+			w.probe("the replication event loop", post)
+		}
+	}
+	for i, h := range w.g.Node.Env.Shards {
+		if h.RemotePrimary() != 0 {
+			continue
+		}
+		w.probe("shard "+strconv.Itoa(i), func(f func()) bool {
+			h.Send(shard.Func(func(*engine.Engine) { f() }))
+			return true
+		})
+	}
+}
+
+func (w *watchdog) probe(name string, post eventloop.PostFunc) {
+	p := w.probes[name]
+	if p == nil {
+		p = &probe{}
+		w.probes[name] = p
+	}
+	if p.pending.Swap(true) {
+		if p.waited++; p.waited > w.waited {
+			w.worst, w.waited = name, p.waited
+		}
+		return
+	}
+	p.waited = 0
+	if done := func() { p.pending.Store(false) }; !post(done) {
+		done()
+	}
+}
+
+// publish makes the result of this tick known to /ready, the heartbeats and the log.
+func (w *watchdog) publish() {
+	srv := w.g.Server
+	timeout, _ := strconv.Atoi(srv.Config.Value("stall-timeout")) // The settings accept only integers.
+	var stall cluster.Stall
+	if timedOut := timeout > 0 && w.waited >= timeout; timedOut || w.waited >= stallWarningIntervals {
+		stall = cluster.Stall{Description: fmt.Sprintf("%s has made no progress for %d s", w.worst, w.waited), TimedOut: timedOut}
+	}
+	before := srv.Stall()
+	srv.SetStall(stall)
+	switch log := w.g.log; {
+	case log == nil:
+	case stall.TimedOut && !before.TimedOut:
+		log.Error("node is stalled beyond stall-timeout, and fails over if it can", "blocked", w.worst, "seconds", w.waited)
+	case stall.Description != "" && before.Description == "":
+		log.Warn("node is stalled and not ready", "blocked", w.worst, "seconds", w.waited)
+	case stall.Description == "" && before.Description != "":
+		log.Warn("node is making progress again")
+	}
+}

@@ -1,0 +1,67 @@
+package server_test
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+func (c *observedCluster) awaitReady(i, want int) (text string) {
+	eventually(c.t, "/ready to answer "+http.StatusText(want), func() bool {
+		var code int
+		code, text = c.get(i, "/ready")
+		return code == want
+	})
+	return text
+}
+
+// TestBlockedLoopFailsOver blocks one of two event loops on the catalog leader.
+func TestBlockedLoopFailsOver(t *testing.T) {
+	t.Parallel()
+	c := startObserved(t, 3, 2)
+	leader := status(t, c.clients[0]).Leader
+	blocked := c.index(leader)
+	other := (blocked + 1) % len(c.nodes)
+	keys := c.fill(blocked)
+	expect(t, c.clients[blocked], "OK", "CONFIG", "SET", "stall-timeout", 8)
+
+	defer c.nodes[blocked].BlockLastLoop()()
+	if text := c.awaitReady(blocked, http.StatusServiceUnavailable); !strings.Contains(text, "event loop 1") {
+		t.Errorf("/ready says %q", text)
+	}
+	eventually(t, "the stall in the status", func() bool { return c.finding(other, "node_stalled") != nil })
+	eventually(t, "the failover", func() bool {
+		st := status(t, c.clients[other])
+		return st.Node(leader).Shards == 0 && st.Leader != leader
+	})
+	c.awaitKeys(other, keys)
+	if f := c.finding(other, "data_lost"); f != nil {
+		t.Errorf("%+v", f)
+	}
+}
+
+// TestSingleNodeRecoversFromStall blocks a shard of a node that has nobody to fail over to.
+func TestSingleNodeRecoversFromStall(t *testing.T) {
+	t.Parallel()
+	c := startObserved(t, 1, 1)
+	keys := c.fill(0)
+	expect(t, c.clients[0], "OK", "CONFIG", "SET", "stall-timeout", 1)
+
+	resumed := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(resumed) })
+	defer resume()
+	c.nodes[0].Node.Env.Shards[0].Send(shard.Func(func(*engine.Engine) { <-resumed }))
+	eventually(t, "the stall in the status", func() bool {
+		f := c.finding(0, "node_stalled")
+		return f != nil && strings.Contains(f.Summary, "shard 0")
+	})
+	c.awaitReady(0, http.StatusServiceUnavailable)
+
+	resume()
+	c.awaitReady(0, http.StatusOK)
+	c.awaitKeys(0, keys)
+}

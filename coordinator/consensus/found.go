@@ -1,0 +1,53 @@
+package consensus
+
+import (
+	"fmt"
+	"math"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupedb/troupe/shard/wal"
+)
+
+// Bootstrap is Found for a group that is new.
+func Bootstrap(id uint64, initial []byte) (wal.State, wal.Update, error) {
+	return BootstrapAt(id, 1, 1, initial)
+}
+
+// Found returns the first state of a group with one replica, and the update that must be saved before it
+// starts. initial is the machine's snapshot. The state begins with it, at an entry that no log has, so that
+// replicas that join are sent the snapshot and learn the configuration.
+func BootstrapAt(id, index, term uint64, initial []byte) (wal.State, wal.Update, error) {
+	if len(initial) > MaxSnapshot {
+		return wal.State{}, wal.Update{}, fmt.Errorf("%w: initial state of %d bytes", ErrTooLarge, len(initial))
+	}
+	conf, err := proto.Marshal(&pb.ConfState{Voters: []uint64{id}})
+	s := wal.State{
+		HardState: wal.HardState{Term: term, Commit: index},
+		Snapshot:  wal.Snapshot{Index: index, Term: term, Conf: conf, Data: initial},
+	}
+	return s, wal.Update{Snapshot: &s.Snapshot, Reset: true, HardState: s.HardState, Sync: true}, err
+}
+
+// Salvage applies the entries of the log that are not known to be committed, as a quorum that is gone may have
+// committed them. It returns an index and a term above all that this replica knows. The replica must not be
+// used afterwards.
+func (r *Node) Salvage() (index, term uint64, err error) {
+	last, err := r.store.LastIndex()
+	if err != nil {
+		return 0, 0, fmt.Errorf("replica: %w", err)
+	}
+	if last > r.applied {
+		rest, err := r.store.Entries(r.applied+1, last+1, math.MaxUint64)
+		if err != nil {
+			return 0, 0, fmt.Errorf("replica: %w", err)
+		}
+		for _, e := range rest {
+			if e.GetType() == pb.EntryNormal && len(e.GetData()) > 0 {
+				r.cfg.Machine.Apply(e.GetIndex(), e.GetData())
+			}
+		}
+	}
+	return last + 1, r.term + 1, nil
+}

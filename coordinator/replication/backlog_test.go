@@ -1,0 +1,28 @@
+package replication
+
+import (
+	"bytes"
+	"testing"
+)
+
+// What a backlog has given out may wait for a link's socket, so its memory does not change when the backlog goes on.
+func TestBacklogKeepsWhatItGaveOut(t *testing.T) {
+	for name, get := range map[string]func(*backlog) []chunk{
+		"all":   (*backlog).all,
+		"since": func(b *backlog) []chunk { list, _ := b.since(0); return list },
+	} {
+		var b backlog
+		add := func(n byte) { b.add(bytes.Repeat([]byte{n}, backlogChunk), uint64(n)*backlogChunk, 2*backlogChunk) }
+		add(1)
+		add(2)
+		given := get(&b)
+		for n := range byte(4) {
+			add(3 + n)
+		}
+		for i, p := range given {
+			if p.records[0] != byte(i+1) {
+				t.Errorf("%s: piece %d has the records of piece %d", name, i+1, p.records[0])
+			}
+		}
+	}
+}

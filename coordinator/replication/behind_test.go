@@ -1,0 +1,48 @@
+package replication
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// TestSlowCopy: a partner that does not carry out what comes stops reading at maxBehind, while the owner's commands go on. It has all
+// once it has caught up.
+func TestSlowCopy(t *testing.T) {
+	p := newPair(t, 1)
+	p.owner.ApplyTopology(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	p.settle()
+	p.partner.mu.Lock()
+	c := p.partner.local[1]
+	p.partner.mu.Unlock()
+	c.mu.Lock()
+	for c.applying {
+		c.idle.Wait()
+	}
+	c.applying = true // as if its goroutine did not get to run
+	c.mu.Unlock()
+	const size = 1 << 20
+	value := strings.Repeat("v", size)
+	for range maxApplyQueue / size * 3 / 2 {
+		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
+		p.node.Log.Flush()
+	}
+	behind := func() int {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.queuedBytes
+	}
+	p.until("the partner is behind", func() bool { return behind() > maxApplyQueue })
+	for before := 0; before != behind(); time.Sleep(100 * time.Millisecond) {
+		before = behind()
+	}
+	if behind() > maxApplyQueue+4*size || p.node.Log.Committed() == p.node.Log.Last() {
+		t.Errorf("%d bytes wait at the partner, and the log is safe up to %d of %d", behind(), p.node.Log.Committed(), p.node.Log.Last())
+	}
+	c.applyQueued()
+	p.settle()
+	p.take()
+}

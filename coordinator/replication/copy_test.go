@@ -1,0 +1,48 @@
+package replication
+
+import (
+	"bytes"
+	"net"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+)
+
+// A long answer, which the socket takes in parts, comes whole although records are acknowledged meanwhile.
+func TestLongAnswer(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	here, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	there, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer there.Close()
+	p, l := newPair(t, 1), newLink(here)
+	defer l.fail(errClosed)
+	if err := adoptLink(p.owner.driver(), here, l); err != nil {
+		t.Fatal(err)
+	}
+	c := newLocalReplica(topology.Replica{}, there, p.partner)
+	defer c.drop()
+	go func() {
+		for c.acknowledge() == nil {
+		}
+	}()
+	response := bytes.Repeat([]byte{'x'}, maxTail)
+	go c.respond(response)
+	select {
+	case got := <-l.responses:
+		if !bytes.Equal(got, response) {
+			t.Error("acknowledgements are inside the answer")
+		}
+	case <-l.done:
+		t.Error(l.cause())
+	}
+}

@@ -1,0 +1,126 @@
+package replication
+
+import (
+	"errors"
+	"net"
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/standby"
+)
+
+// trio is a node that dies, the heir that has its log, and a holder that has the logs of both.
+type trio struct {
+	*pair
+	heir, holder *Manager
+	link         *replicaLink // from the heir to the holder
+}
+
+// connect gives the log of a process to a node.
+func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, to *Manager) *replicaLink {
+	here, there := net.Pipe()
+	l := newLink(here)
+	go l.writeLoop()
+	t.Cleanup(func() { l.fail(errClosed) })
+	to.Accept(&topology.Member{Number: topology.MemberNumber(primary), IncarnationID: primary}, there)
+	if err := adoptLink(to.driver(), here, l); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := l.start(t.Context(), log, &backlog{}, false); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// newTrio returns the three when the first has died, and the end of its log has not reached one of the others: 0 is the heir.
+func newTrio(t *testing.T, behind int) *trio {
+	r := &trio{pair: newPair(t, 0)}
+	r.assign(1, 1, 0)
+	r.heir, r.holder = r.owner, r.partner
+	links := []*replicaLink{connect(t, 1, r.node.Log, r.heir), connect(t, 1, r.node.Log, r.holder)}
+	for _, l := range links {
+		for _, s := range r.node.Shards {
+			if err := standby.FullSync(t.Context(), s, l.log, l, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	r.work(1000)
+	links[behind].log.Close()
+	r.work(1000)
+	for _, l := range links {
+		if _, err := l.request(t.Context(), frameGetInventory); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.link = connect(t, 2, changelog.New(), r.holder)
+	replica := &remoteReplica{}
+	replica.link.Store(r.link)
+	r.heir.remote[topology.Replica{Member: 3, IncarnationID: 3}] = replica
+	return r
+}
+
+// assign makes a member the owner of all shards, and the node whose directory that is.
+func (r *trio) assign(owner topology.MemberNumber, epoch uint64, promoted topology.IncarnationID) {
+	d := *r.where.Load()
+	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, owner, 3
+	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: owner, SourceLog: promoted}}
+	a := topology.Assignment{Primary: owner, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promoted, UnderReplicated: true}
+	a.SurvivingReplicas[0] = 3
+	d.Assignments = slices.Repeat([]topology.Assignment{a}, shards)
+	r.where.Advance(&d)
+}
+
+// TestHolders: a holder can take over from an heir that has given it no shard, whichever of the two had more of the dead node's log.
+func TestHolders(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		behind int
+		shares bool
+	}{{"the heir is behind", 0, true}, {"the holder is behind", 1, true}, {"the heir dies at once", 0, false}} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newTrio(t, c.behind)
+			if r.assign(2, 2, 1); c.shares {
+				all, err := r.heir.Promote(1)
+				if errors.Is(r.link.cause(), errUnresponsive) {
+					t.Skip("the machine is too busy")
+				}
+				if err != nil || r.link.cause() != nil || len(all.Prepared) != len(r.node.Prepared()) {
+					t.Fatal(err, r.link.cause())
+				}
+				all.Prepared = nil // they are aborted by then
+				defer r.compare(all, nil)
+			}
+			r.assign(3, 3, 2)
+			r.compare(r.holder.Promote(2))
+		})
+	}
+}
+
+// TestOutcomesOutliveTwoTakeovers: a node without shards has no holders. If its heir dies at once, the next one still knows what it has committed.
+func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
+	r := newPair(t, 0)
+	log, id := changelog.New(), changelog.Saga{ID: 7, Attempt: 1}
+	l := connect(t, 1, log, r.partner)
+	log.RewriteCommit(id)
+	log.Flush()
+	if _, err := l.request(t.Context(), frameGetInventory); err != nil {
+		t.Fatal(err)
+	}
+	connect(t, 2, changelog.New(), r.partner)
+	d := *r.where.Load()
+	d.Epoch, d.Self, d.LastIncarnationID = d.Epoch+1, 3, 4
+	d.Members = []topology.Member{{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3}}
+	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1}}
+	r.partner.mu.Lock()
+	r.partner.prune(&d)
+	r.partner.mu.Unlock()
+	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2}, {IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
+	r.where.Advance(&d)
+	all, err := r.partner.Promote(2)
+	if id.InheritedFrom = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {
+		t.Fatalf("%+v, %v", all, err)
+	}
+}

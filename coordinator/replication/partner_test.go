@@ -1,0 +1,358 @@
+package replication
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"net"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/nodetest"
+	"github.com/troupedb/troupe/shard/replay"
+)
+
+const shards = 3
+
+// pair is a node with a partner, and a catalog between them.
+type pair struct {
+	t       *testing.T
+	node    *nodetest.Node
+	where   *topology.Store
+	owner   *Manager
+	partner *Manager
+	breaks  chan int64  // after how many bytes of the owner's the next links break
+	mute    atomic.Bool // the partner hears nothing
+	links   atomic.Int64
+
+	mu       sync.Mutex
+	counts   bool   // the catalog counts the partner
+	promised uint64 // the log was safe up to there when the partner was counted last
+}
+
+// AddCopy implements Catalog.
+func (p *pair) AddReplica(_ context.Context, at topology.Replica, has []topology.StoredShard) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if at != (topology.Replica{Member: 2, IncarnationID: 2}) || len(has) != shards {
+		p.t.Errorf("the catalog is told that %v has %v", at, has)
+	}
+	p.counts = true
+	return nil
+}
+
+// DropCopy implements Catalog.
+func (p *pair) DropReplica(context.Context, topology.Replica, bool, bool) error {
+	time.Sleep(time.Millisecond)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.promised, p.counts = p.node.Log.Committed(), false
+	return nil
+}
+
+// Cover implements Catalog.
+func (p *pair) MarkReplicated(context.Context, []topology.StoredShard) error { return nil }
+
+// HandOver implements Catalog.
+func (p *pair) HandOver(context.Context, topology.Replica, []topology.StoredShard, bool) error {
+	return errIncomplete
+}
+
+// conn is the owner's end of a link.
+type conn struct {
+	net.Conn
+	pair *pair
+	left atomic.Int64
+}
+
+func (c *conn) Write(b []byte) (int, error) {
+	for c.pair.mute.Load() {
+		time.Sleep(time.Millisecond)
+	}
+	if left := c.left.Load(); left > 0 {
+		if int64(len(b)) >= left {
+			n, _ := c.Conn.Write(b[:left])
+			c.Conn.Close()
+			return n, net.ErrClosed
+		}
+		c.left.Add(-int64(len(b)))
+	}
+	return c.Conn.Write(b)
+}
+
+func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
+	log, r := changelog.New(), rand.New(rand.NewPCG(seed, 3))
+	p := &pair{t: t, breaks: make(chan int64, 100), node: nodetest.New(t, r, log, shards, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })}
+	d := &topology.Topology{
+		Slots: topology.EvenSlots(shards), Epoch: 2, Self: 1, ReplicationFactor: 2, LastIncarnationID: 2,
+		Members: []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}, Assignments: make([]topology.Assignment, shards),
+	}
+	for i := range d.Assignments {
+		d.Assignments[i] = topology.Assignment{Primary: 1, Epoch: 1}
+	}
+	p.where = topology.NewStore(d)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := Options{
+		Catalog: p, Log: log, Topology: p.where, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
+		Suspected: func(topology.MemberNumber) bool { return true },
+		Memory:    Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 { return math.MaxInt64 }},
+		Isolated:  func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
+		CommandCount: func() uint64 { return 0 }, RetryDelay: time.Millisecond,
+		NewDriver: func() eventloop.Driver {
+			d, err := eventloop.New(eventloop.Options{Loops: 1, Portable: seed%2 == 0}, Handler{}, func() int { return 0 })
+			if err != nil {
+				t.Fatal(err)
+			}
+			return d
+		},
+		EnableLog: func(context.Context) error { return nil },
+		Dial: func(context.Context, *topology.Member) (net.Conn, error) {
+			p.links.Add(1)
+			c, err := net.Dial("tcp", l.Addr().String())
+			if seed%2 == 1 {
+				return c, err // a socket
+			}
+			limited := &conn{Conn: c, pair: p}
+			select {
+			case at := <-p.breaks:
+				limited.left.Store(at)
+			default:
+			}
+			return limited, err
+		},
+	}
+	p.owner = New(o)
+	o.Catalog = nil
+	for _, f := range change {
+		f(&o)
+	}
+	p.partner = New(o)
+	p.partner.releaseUnneeded(d) // A link starts only after the replica has followed the primary's directory.
+	var accepting sync.WaitGroup
+	accepting.Go(func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			p.partner.Accept(&d.Members[0], c)
+		}
+	})
+	t.Cleanup(func() {
+		l.Close()
+		accepting.Wait()
+		p.owner.Stop()
+		p.partner.Stop()
+	})
+	return p
+}
+
+func (p *pair) work(most int) {
+	for range p.node.Rand.IntN(most) {
+		p.node.RandomOp()
+		if p.node.Rand.IntN(10) == 0 {
+			p.node.Log.Flush()
+		}
+	}
+	p.node.Log.Flush()
+}
+
+// until works until something holds.
+func (p *pair) until(what string, is func() bool) {
+	p.t.Helper()
+	for end := time.Now().Add(time.Minute); !is(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			p.t.Fatal("not after a minute: ", what)
+		}
+		p.work(20)
+		p.node.DecideAll(true) // or a copy might wait for ever
+	}
+}
+
+func (p *pair) synced() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.counts
+}
+
+// take takes over from the node, which has ended, and compares what the partner has.
+func (p *pair) take() {
+	p.t.Helper()
+	p.compare(p.partner.Promote(1))
+}
+
+// compare compares a copy with what the node has.
+func (p *pair) compare(all *replay.State, err error) {
+	p.t.Helper()
+	if err != nil || all == nil {
+		p.t.Fatal("there is no copy: ", err)
+	}
+	defer all.Close()
+	if n := len(p.node.Prepared()); n != len(all.Prepared) {
+		p.t.Errorf("%d sagas are prepared, not %d", len(all.Prepared), n)
+	}
+	p.node.DecideAll(false)
+	for i, c := range p.node.Clients {
+		if d := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); d != "" {
+			p.t.Fatalf("shard %d: %s", i, d)
+		}
+	}
+}
+
+// settle waits until the log is safe.
+func (p *pair) settle() {
+	p.t.Helper()
+	p.node.Log.Flush()
+	for end := time.Now().Add(time.Minute); p.node.Log.Committed() < p.node.Log.Last(); time.Sleep(100 * time.Microsecond) {
+		if time.Now().After(end) {
+			p.t.Fatal("the log is not safe after a minute")
+		}
+	}
+}
+
+// TestPartner: a partner that the catalog counts has all that is safe.
+func TestPartner(t *testing.T) {
+	for seed := range uint64(4) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			p := newPair(t, seed)
+			p.work(3000)
+			p.owner.ApplyTopology(p.where.Load())
+			p.until("the partner is in sync", p.synced)
+			p.work(2000)
+			p.settle()
+			p.take()
+		})
+	}
+}
+
+// TestBrokenLinks: wherever a link breaks, nothing counts as safe that a partner lacks which may take over, and the next
+// link brings a whole copy.
+func TestBrokenLinks(t *testing.T) {
+	p := newPair(t, 0)
+	p.work(1000)
+	const links = 30
+	for n := range links {
+		p.breaks <- 1 + p.node.Rand.Int64N(1<<(5+n/2))
+	}
+	p.owner.ApplyTopology(p.where.Load())
+	p.until("the partner is in sync by a whole link", func() bool { return p.synced() && p.links.Load() > links })
+	p.settle()
+	p.take()
+}
+
+// TestSilentPartner: the log is not safe while a partner that is counted says nothing, and is once the catalog has dropped
+// it.
+func TestSilentPartner(t *testing.T) {
+	p := newPair(t, 0)
+	p.owner.ApplyTopology(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	p.settle()
+	p.mute.Store(true)
+	p.work(100)
+	p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
+	p.node.Log.Flush()
+	if time.Sleep(10 * time.Millisecond); p.node.Log.Committed() == p.node.Log.Last() {
+		t.Fatal("what the partner lacks counts as safe")
+	}
+	for range suspectedTimeoutTicks {
+		p.owner.Tick()
+	}
+	if !p.synced() {
+		t.Fatal("the partner is dropped too early")
+	}
+	p.owner.Tick()
+	p.settle()
+	if p.synced() {
+		t.Fatal("what the partner lacks counts as safe, and the catalog counts it")
+	}
+	p.work(1000)
+	p.mute.Store(false)
+	p.until("the partner is in sync again", p.synced)
+	if p.links.Load() != 1 {
+		t.Error("the partner has got another copy of all")
+	}
+	p.settle()
+	p.take()
+}
+
+// TestLargeValue: a value of many megabytes is no silence, and comes whole.
+func TestLargeValue(t *testing.T) {
+	p := newPair(t, 1)
+	p.owner.ApplyTopology(p.where.Load())
+	p.until("the partner is in sync", p.synced)
+	value := strings.Repeat("0123456789abcdef", 1<<20)
+	l := p.owner.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	const tries = 50 // this goroutine may not run often enough while one value travels
+	for try, ticks := 0, 0; ticks <= suspectedTimeoutTicks; try++ {
+		if try == tries {
+			t.Fatalf("the partner has said %d times that more has come", ticks)
+		}
+		p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].DoArgs("SET", "large", value) })
+		p.node.Log.Flush()
+		ticks = 0
+		for seen := uint64(0); p.node.Log.Committed() < p.node.Log.Last(); runtime.Gosched() {
+			l.mu.Lock()
+			more := l.received > seen
+			seen = l.received
+			l.mu.Unlock()
+			if more {
+				p.owner.Tick()
+				ticks++
+			}
+		}
+	}
+	if !p.synced() || p.links.Load() != 1 {
+		t.Error("the partner was dropped")
+	}
+	p.take()
+}
+
+// TestHas: what a partner says of its shards comes back, and nonsense is refused.
+func TestHas(t *testing.T) {
+	if _, err := parseInventory(make([]byte, 17)); err == nil {
+		t.Error("17 bytes are taken")
+	}
+	h, err := parseInventory(slices.Concat(make([]byte, 8), []byte{7, 0, 0, 0, 0, 0, 0, 0}, []byte{1, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 8)))
+	if err != nil || h.epochs[0] != 7 || !h.importing[1] {
+		t.Error(h, err)
+	}
+}
+
+// TestLinksGoOn: a link that breaks goes on where the partner was, wherever that is, and copies no shard again. What is too old is
+// copied.
+func TestLinksGoOn(t *testing.T) {
+	for seed := range uint64(6) {
+		p := newPair(t, seed)
+		p.work(1000)
+		p.owner.ApplyTopology(p.where.Load())
+		p.until("the partner is in sync", p.synced)
+		const breaks = 8
+		for n := range breaks {
+			p.work(300)
+			p.owner.Tick()
+			before := p.owner.Stats()
+			p.owner.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
+			p.until("the link is another one", func() bool { return p.owner.Stats().Resumed > before.Resumed && p.synced() })
+			if now := p.owner.Stats(); now.FullSyncs != shards || now.ResumeFailures != 0 {
+				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)
+			}
+		}
+		p.settle()
+		p.take()
+	}
+}

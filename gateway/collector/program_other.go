@@ -1,8 +1,0 @@
-//go:build !linux
-
-package collector
-
-// program is the parts of memory that show the program's own file, see the Linux version.
-type executablePages struct{}
-
-func (*executablePages) release() {}

@@ -1,0 +1,91 @@
+package commands
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/access"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// usualDenials is how many entries ACL LOG shows unasked.
+const defaultACLLogCount = 10
+
+// Describe returns a client's line of CLIENT LIST, without its end.
+func DescribeClient(c *session.Session) string {
+	return strings.TrimSuffix(string(appendClientLine(nil, c, nil, time.Now())), "\n")
+}
+
+func isLogReset(args [][]byte) bool { return len(args) == 3 && equalFold(args[2], "reset") }
+
+// aclLog shows or empties the logs of all nodes.
+func aclLog(s *session.Session, r *session.LocalCall) {
+	n, ok := int64(defaultACLLogCount), checkAtMostOneOption(r)
+	if len(r.Args) == 3 && !isLogReset(r.Args) {
+		n, ok = intArg(r, 2, reply.ErrNotInteger)
+	}
+	if !ok {
+		return
+	}
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		switch unresponsive := s.Server.Unresponsive(a); {
+		case unresponsive != "":
+			r.Out.Error(errUnresponsive(unresponsive, "its part of the log cannot be reached"))
+		case isLogReset(r.Args):
+			aclLogForPeer(s.Server, r.Args, r.Out)
+		default:
+			list := mergeDenials(s.Server, a)
+			writeDenials(r.Out, list[:min(int64(len(list)), max(n, 0))])
+		}
+	})
+}
+
+// denialFields is how many values aclLogHere writes for an entry.
+const denialFields = 7
+
+func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	if isLogReset(args) {
+		srv.ACL.Log.Reset()
+		w.OK()
+		return
+	}
+	list := srv.ACL.Log.Entries()
+	w.Array(denialFields * len(list))
+	for _, e := range list {
+		w.Int(e.Count)
+		w.Int(e.At)
+		writeStrings(w, e.Reason, e.Context, e.Object, e.User, e.Client)
+	}
+}
+
+// allDenials returns the entries of this node and of those that have answered, the latest first.
+func mergeDenials(srv *session.Server, a session.PeerReplies) []access.Entry {
+	list := srv.ACL.Log.Entries()
+	for i := range a {
+		var v []reply.Value
+		reply.Elements(a[i].Reply, func(next reply.Value) { v = append(v, next) })
+		for ; len(v) >= denialFields; v = v[denialFields:] {
+			denial := access.Denial{Reason: string(v[2].Bulk), Context: string(v[3].Bulk), Object: string(v[4].Bulk), User: string(v[5].Bulk)}
+			list = append(list, access.Entry{Count: v[0].Int, At: v[1].Int, Denial: denial, Client: string(v[6].Bulk)})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b access.Entry) int { return cmp.Compare(a.At, b.At) })
+	slices.Reverse(list)
+	return list
+}
+
+func writeDenials(w *reply.Writer, list []access.Entry) {
+	now := time.Now().UnixMilli()
+	w.Array(len(list))
+	for _, e := range list {
+		w.Map(7)
+		w.BulkString("count")
+		w.Int(e.Count)
+		writeStrings(w, "reason", e.Reason, "context", e.Context, "object", e.Object, "username", e.User, "age-seconds")
+		w.Double(float64(max(now-e.At, 0)) / 1000)
+		writeStrings(w, "client-info", e.Client)
+	}
+}

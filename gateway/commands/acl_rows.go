@@ -1,0 +1,263 @@
+package commands
+
+import (
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// Commands that only read users have a Here as well, so that a transaction runs them in order with those that change users.
+var aclCommands = []session.Command{
+	{Spec: &aclSpec},
+	{Spec: &aclCatSpec, Run: aclCat},
+	{Spec: &aclDeluserSpec, Run: aclDeluser, ForPeer: aclEpochForPeer},
+	{Spec: &aclDryrunSpec, Run: aclDryrun, ForPeer: aclEpochForPeer},
+	{Spec: &aclGenpassSpec, Run: aclGenpass},
+	{Spec: &aclGetuserSpec, Run: aclGetuser, ForPeer: aclEpochForPeer},
+	{Spec: &aclHelpSpec, Run: aclHelp},
+	{Spec: &aclListSpec, Run: aclList, ForPeer: aclEpochForPeer},
+	{Spec: &aclLoadSpec, Run: aclLoad, ForPeer: aclEpochForPeer},
+	{Spec: &aclLogSpec, Run: aclLog, ForPeer: aclLogForPeer},
+	{Spec: &aclSaveSpec, Run: aclSave, ForPeer: aclSaveForPeer},
+	{Spec: &aclSetuserSpec, Run: aclSetuser, ForPeer: aclEpochForPeer},
+	{Spec: &aclUsersSpec, Run: aclUsers, ForPeer: aclEpochForPeer},
+	{Spec: &aclWhoamiSpec, Run: aclWhoami},
+}
+
+const aclFlags = command.NoScript | command.Loading | command.Stale
+
+var aclSpec = command.Spec{
+	Name:       "acl",
+	Number:     560,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "Users, and what they may do",
+	Complexity: "That of the subcommand",
+	Arity:      -2,
+	Route:      command.RouteLocal,
+	Subs: []*command.Spec{
+		&aclCatSpec, &aclDeluserSpec, &aclDryrunSpec, &aclGenpassSpec, &aclGetuserSpec, &aclHelpSpec, &aclListSpec,
+		&aclLoadSpec, &aclLogSpec, &aclSaveSpec, &aclSetuserSpec, &aclUsersSpec, &aclWhoamiSpec,
+	},
+}
+
+var aclCatSpec = command.Spec{
+	Name:       "cat",
+	Number:     561,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "The categories of commands, or the commands of one",
+	Complexity: "O(N), N the commands",
+	Arity:      -2,
+	Flags:      aclFlags,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "categoryname", Type: command.ArgString, Optional: true},
+	},
+}
+
+var aclDeluserSpec = command.Spec{
+	Name:       "deluser",
+	Number:     562,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "Deletes users on all nodes, and closes their connections",
+	Complexity: "O(N), N the users",
+	Arity:      -3,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "username", Type: command.ArgString, Multiple: true},
+	},
+}
+
+var aclDryrunSpec = command.Spec{
+	Name:       "dryrun",
+	Number:     563,
+	Group:      command.GroupServer,
+	Since:      "7.0.0",
+	Summary:    "Whether a user may run a command, without running it",
+	Complexity: "O(N), N the user's rules",
+	Arity:      -4,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "username", Type: command.ArgString},
+		{Name: "command", Type: command.ArgString},
+		{Name: "arg", Type: command.ArgString, Optional: true, Multiple: true},
+	},
+}
+
+var aclGenpassSpec = command.Spec{
+	Name:       "genpass",
+	Number:     564,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "A random password",
+	Complexity: "O(1)",
+	Arity:      -2,
+	Flags:      aclFlags,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "bits", Type: command.ArgInteger, Optional: true},
+	},
+}
+
+var aclGetuserSpec = command.Spec{
+	Name:       "getuser",
+	Number:     565,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "The rules of a user",
+	Complexity: "O(N), N the user's rules",
+	Arity:      3,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "username", Type: command.ArgString},
+	},
+	History: []command.Change{
+		{Since: "6.2.0", What: "Shows channels."},
+		{Since: "7.0.0", What: "Shows selectors, and keys and channels as rules."},
+	},
+}
+
+var aclHelpSpec = command.Spec{
+	Name:       "help",
+	Number:     566,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "What the subcommands do",
+	Complexity: "O(1)",
+	Arity:      2,
+	Flags:      command.Loading | command.Stale,
+	Route:      command.RouteLocal,
+}
+
+var aclListSpec = command.Spec{
+	Name:       "list",
+	Number:     567,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "All users, as an aclfile has them",
+	Complexity: "O(N), N the users",
+	Arity:      2,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+}
+
+var aclLoadSpec = command.Spec{
+	Name:       "load",
+	Number:     568,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "Replaces the users of all nodes by those of this node's aclfile",
+	Complexity: "O(N), N the users",
+	Arity:      2,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+}
+
+var aclLogSpec = command.Spec{
+	Name:       "log",
+	Number:     569,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "What clients of all nodes were refused lately",
+	Complexity: "O(N), N the entries",
+	Arity:      -2,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+	NodeScoped: true,
+	Args: []command.Arg{
+		{Name: "operation", Type: command.ArgOneOf, Optional: true, Args: []command.Arg{
+			{Name: "count", Type: command.ArgInteger},
+			{Name: "reset", Type: command.ArgPureToken, Token: "RESET"},
+		}},
+	},
+}
+
+var aclSaveSpec = command.Spec{
+	Name:       "save",
+	Number:     570,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "Writes the users to the aclfile of each node",
+	Complexity: "O(N), N the users",
+	Arity:      2,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+}
+
+var aclSetuserSpec = command.Spec{
+	Name:       "setuser",
+	Number:     571,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "Creates or changes a user on all nodes",
+	Complexity: "O(N), N the users",
+	Arity:      -3,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "username", Type: command.ArgString},
+		{Name: "rule", Type: command.ArgString, Optional: true, Multiple: true},
+	},
+	History: []command.Change{
+		{Since: "6.2.0", What: "Takes channels."},
+		{Since: "7.0.0", What: "Takes selectors, and keys that may only be read or written."},
+	},
+}
+
+var aclUsersSpec = command.Spec{
+	Name:       "users",
+	Number:     572,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "The names of all users",
+	Complexity: "O(N), N the users",
+	Arity:      2,
+	Flags:      aclFlags | command.Admin,
+	Route:      command.RouteLocal,
+}
+
+var aclWhoamiSpec = command.Spec{
+	Name:       "whoami",
+	Number:     573,
+	Group:      command.GroupServer,
+	Since:      "6.0.0",
+	Summary:    "The name of this connection's user",
+	Complexity: "O(1)",
+	Arity:      2,
+	Flags:      aclFlags,
+	Route:      command.RouteLocal,
+}
+
+var aclHelpLines = []string{
+	"CAT [<category>]",
+	"    The categories of commands, or the commands of one.",
+	"DELUSER <username> [<username> ...]",
+	"    Deletes users on all nodes, and closes their connections.",
+	"DRYRUN <username> <command> [<arg> ...]",
+	"    Whether a user may run a command, without running it.",
+	"GENPASS [<bits>]",
+	"    A random password.",
+	"GETUSER <username>",
+	"    The rules of a user.",
+	"LIST",
+	"    All users, as an aclfile has them.",
+	"LOAD",
+	"    Replaces the users of all nodes by those of this node's aclfile.",
+	"LOG [<count> | RESET]",
+	"    What clients of all nodes were refused lately.",
+	"SAVE",
+	"    Writes the users to the aclfile of each node.",
+	"SETUSER <username> [<rule> ...]",
+	"    Creates or changes a user on all nodes.",
+	"    For example: ACL SETUSER app on >password ~app:* +@all -@dangerous",
+	"USERS",
+	"    The names of all users.",
+	"WHOAMI",
+	"    The name of this connection's user.",
+}
+
+func aclHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, aclHelpLines) }

@@ -1,0 +1,74 @@
+package commands_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// TestDBSizeCountsWhatKeysShows after all ways in which keys come and go: DBSIZE reads a
+// tally that the shards keep.
+func TestDBSizeCountsWhatKeysShows(t *testing.T) {
+	c := dial(t, node(t))
+	for _, line := range []string{
+		"MSET a 1 b 2 c 3 d 4", "SET a 5", "DEL a", "RENAME b e", "COPY c f", "COPY c g DB 3", "MOVE d 3", "RPUSH l x y",
+		"LPOP l 2", "SADD s 1", "SPOP s", "EXPIRE c 0", "EVAL redis.call('set',KEYS[1],1) 1 h",
+		"EVAL redis.call('set',ARGV[1],1) 0 undeclared", "SWAPDB 0 3", "FLUSHDB", "SET a 1", "SWAPDB 0 3", "GETDEL e", "SELECT 3",
+		"MSET a 1 b 2", "SELECT 0", "SUNIONSTORE a nothing", "ZADD z 1 m", "ZREMRANGEBYRANK z 0 -1", "FLUSHALL", "SET x 1",
+	} {
+		c.send(line)
+		c.read()
+		for db := range 2 {
+			c.send(fmt.Sprint("SELECT ", db*3))
+			c.read()
+			c.send("KEYS *")
+			keys := c.read()
+			c.send("DBSIZE")
+			size := c.read()
+			names := strings.Count(keys, `"`) / 2
+			if size != fmt.Sprint(":", names) {
+				t.Errorf("after %s: DBSIZE in database %d is %s, KEYS shows %s", line, db*3, size, keys)
+			}
+		}
+		c.send("SELECT 0")
+		c.read()
+	}
+}
+
+// TestDBSizeSeesAllOfATransactionOrNothing: keys come and go in pairs.
+func TestDBSizeSeesAllOfATransactionOrNothing(t *testing.T) {
+	g := node(t)
+	var writing sync.WaitGroup
+	for w := range 4 {
+		c := dial(t, g)
+		writing.Go(func() {
+			for range 400 {
+				for _, line := range []string{
+					"MSET a%[1]d 1 b%[1]d 1", "DEL a%[1]d b%[1]d",
+					"EVAL redis.call('set',KEYS[1],1)redis.call('set',ARGV[1],1) 1 c%[1]d d%[1]d", "UNLINK c%[1]d d%[1]d",
+				} {
+					c.send(fmt.Sprintf(line, w))
+					c.read()
+				}
+			}
+		})
+	}
+	done := make(chan struct{})
+	go func() { writing.Wait(); close(done) }()
+	c := dial(t, g)
+	for looking := true; looking; {
+		select {
+		case <-done:
+			looking = false
+		default:
+		}
+		c.send("DBSIZE")
+		if size := c.read(); strings.ContainsAny(size[len(size)-1:], "13579") {
+			t.Fatalf("half a transaction was counted: %s", size)
+		}
+	}
+	if c.send("DBSIZE"); c.read() != ":0" {
+		t.Error("keys are counted that are gone")
+	}
+}

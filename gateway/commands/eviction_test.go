@@ -1,0 +1,95 @@
+package commands_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestLatencyTellsOfEvictions(t *testing.T) {
+	c := dial(t, node(t))
+	c.expect("CONFIG SET latency-monitor-threshold 1 maxmemory-eviction-tenacity 100 maxmemory-policy allkeys-lru", "+OK")
+	words := []string{"MSET"}
+	for i := range 20_000 {
+		words = append(words, fmt.Sprint("key", i), "value")
+	}
+	c.sendWords(words...)
+	if got := c.read(); got != "+OK" {
+		t.Fatal(got)
+	}
+	c.expect("LATENCY HISTORY eviction-cycle", "[]")
+	c.expect("CONFIG SET maxmemory 1", "+OK")
+	for c.do("SET k v") == "+OK" { // the node evicts by itself, too, and may just have held a key
+		time.Sleep(time.Millisecond)
+	}
+	c.match("LATENCY LATEST", `\["eviction-cycle" :\d+ :\d+ :\d+\]`)
+	c.match("LATENCY HISTORY eviction-cycle", `^\[\[:\d+ :\d+\]`)
+	c.match("LATENCY DOCTOR", `eviction-cycle: \d latency spikes`)
+	c.match("LATENCY GRAPH eviction-cycle", "eviction-cycle - high")
+	c.match("INFO stats", `evicted_keys:200\d\d\\r`)
+	c.match("LATENCY RESET eviction-cycle eviction-cycle", ":1")
+	c.expect("LATENCY HISTORY eviction-cycle", "[]")
+}
+
+// Who has most in its buffers goes first, but nobody who has asked to stay.
+func TestClientsAreEvicted(t *testing.T) {
+	g := node(t)
+	c, stays, goes := dial(t, g), dial(t, g), dial(t, g)
+	stays.expect("CLIENT NO-EVICT ON", "+OK")
+	for i, large := range []*client{stays, goes} {
+		large.expect("MULTI", "+OK")
+		for range 30 - 10*i {
+			large.expect("SET k "+strings.Repeat("x", 10_000), "+QUEUED")
+		}
+	}
+	c.expect("CONFIG SET maxmemory-clients 350000", "+OK")
+	if got := goes.read(); got != "closed" {
+		t.Error(got)
+	}
+	stays.expect("DISCARD", "+OK")
+	c.match("INFO stats", `evicted_clients:1\\r`)
+}
+
+// A client goes as soon as it takes too much, by a large word that it has only begun or by many small things.
+func TestClientsAreEvictedAtOnce(t *testing.T) {
+	g := node(t)
+	g.Server.PauseReaping(true)
+	c, large, watcher := dial(t, g), dial(t, g), dial(t, g)
+	c.expect("CONFIG SET maxmemory-clients 100000", "+OK")
+	if _, err := large.c.Write([]byte("*1\r\n$200000\r\nabc")); err != nil {
+		t.Fatal(err)
+	}
+	if got := large.read(); got != "closed" {
+		t.Error(got)
+	}
+	for i := 0; watcher.do(fmt.Sprint("WATCH ", i)) != "closed"; i++ {
+		if i > 10_000 {
+			t.Fatal("a client may watch any number of keys")
+		}
+	}
+	c.match("INFO stats", `evicted_clients:2\\r`)
+}
+
+// What clients have in their buffers counts at once, and no longer when they have gone.
+func TestBuffersCountWhileTheyAreThere(t *testing.T) {
+	const queued = 30 << 20
+	g := node(t)
+	g.Server.PauseReaping(true)
+	c, large := dial(t, g), dial(t, g)
+	c.expect("CONFIG SET maxmemory 100gb", "+OK")
+	large.expect("MULTI", "+OK")
+	for range queued / 10_000 {
+		large.expect("SET k "+strings.Repeat("x", 10_000), "+QUEUED")
+	}
+	large.expect("PING", "+QUEUED")
+	if n := g.Server.Overhead().Clients; n < queued*9/10 {
+		t.Errorf("%d bytes count", n)
+	}
+	large.expect("QUIT", "+OK")
+	for deadline := time.Now().Add(time.Minute); g.Server.Overhead().Clients != 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%d bytes still count", g.Server.Overhead().Clients)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package commands
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/coordinator/script"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/data/glob"
+	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var functionCommands = []session.Command{
+	{Spec: &functionSpec},
+	{Spec: &functionDeleteSpec, Run: functionDelete, ForPeer: functionVersionForPeer, AlsoInTx: true},
+	{Spec: &functionDumpSpec, Run: functionDump},
+	{Spec: &functionFlushSpec, Run: functionFlush, ForPeer: functionVersionForPeer, AlsoInTx: true},
+	{Spec: &functionHelpSpec, Run: functionHelp},
+	{Spec: &functionKillSpec, Run: functionKill.run, ForPeer: functionKill.forPeer},
+	{Spec: &functionListSpec, Run: functionList},
+	{Spec: &functionLoadSpec, Run: functionLoad, ForPeer: functionVersionForPeer, AlsoInTx: true, Prepare: prepareLoad},
+	{Spec: &functionRestoreSpec, Run: functionRestore, ForPeer: functionVersionForPeer, AlsoInTx: true, Prepare: prepareRestore},
+	{Spec: &functionStatsSpec, Run: functionStats, ForPeer: functionStatsForPeer},
+}
+
+// luaEngine is the name of the only engine.
+const luaEngine = "LUA"
+
+var functionHelpLines = []string{
+	"LOAD [REPLACE] <code>",
+	"    Adds a library, for all nodes. Its first line names it: #!lua name=<library>",
+	"DELETE <library>",
+	"    Removes a library and its functions.",
+	"LIST [LIBRARYNAME <pattern>] [WITHCODE]",
+	"    The libraries and their functions.",
+	"STATS",
+	"    The function that has run for the longest time, on any node, and how many there are.",
+	"KILL",
+	"    Ends the functions that run for longer than busy-reply-threshold, or if none",
+	"    does, the one that runs for the longest; but none that has written.",
+	"FLUSH [ASYNC|SYNC]",
+	"    Removes all libraries. Both modes are the same, as this takes no time.",
+	"DUMP",
+	"    All libraries, as FUNCTION RESTORE takes them, here or in a Redis.",
+	"RESTORE <payload> [FLUSH|APPEND|REPLACE]",
+	"    Adds the libraries of a payload. FLUSH removes all others, REPLACE those of the same",
+	"    names; APPEND, the default, fails if there are such.",
+}
+
+func functionHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, functionHelpLines) }
+
+// functionsOf returns the libraries as a call sees them.
+func visibleFunctions(s *session.Session, r *session.LocalCall) *script.Functions {
+	if r.Tx != nil {
+		return r.Tx.Functions()
+	}
+	return s.Server.Env.Scripts.Functions()
+}
+
+func functionDump(s *session.Session, r *session.LocalCall) {
+	r.Out.Bulk(rdb.LibrariesPayload(visibleFunctions(s, r).Codes()))
+}
+
+func functionList(s *session.Session, r *session.LocalCall) {
+	var code, named bool
+	libraries := slices.Clone(visibleFunctions(s, r).Libraries)
+	for i := 2; i < len(r.Args); i++ {
+		switch {
+		case !code && argIs(r, i, "withcode"):
+			code = true
+		case !named && argIs(r, i, "libraryname"):
+			if i++; i == len(r.Args) {
+				r.Out.Error("ERR library name argument was not given")
+				return
+			}
+			named = true
+			if glob.TooComplex(r.Args[i]) {
+				r.Out.Error(reply.ErrPatternTooComplex)
+				return
+			}
+			libraries = slices.DeleteFunc(libraries, func(l *script.Library) bool { return !glob.Match(r.Args[i], []byte(l.Name), true) })
+		default:
+			r.Out.Error(reply.Error("ERR Unknown argument " + oneLine(r.Args[i])))
+			return
+		}
+	}
+	r.Out.Array(len(libraries))
+	for _, l := range libraries {
+		writeLibrary(r.Out, l, code)
+	}
+}
+
+func writeLibrary(w *reply.Writer, l *script.Library, code bool) {
+	if code {
+		w.Map(4)
+	} else {
+		w.Map(3)
+	}
+	writeStrings(w, "library_name", l.Name, "engine", luaEngine, "functions")
+	w.Array(len(l.Functions))
+	for _, f := range l.Functions {
+		w.Map(3)
+		if writeStrings(w, "name", f.Name, "description"); f.Description == nil {
+			w.Null()
+		} else {
+			w.BulkString(*f.Description)
+		}
+		w.BulkString("flags")
+		flags := f.Flags.Names()
+		w.Set(len(flags))
+		for _, name := range flags {
+			w.Simple(name)
+		}
+	}
+	if code {
+		writeStrings(w, "library_code", l.Code)
+	}
+}
+
+func writeStrings(w *reply.Writer, texts ...string) {
+	for _, text := range texts {
+		w.BulkString(text)
+	}
+}
+
+// functionStats shows the function that has run for the longest time, on any node that answers.
+func functionStats(s *session.Session, r *session.LocalCall) {
+	if busy := s.Server.Env.ScriptTracker.BusyWith(); busy == saga.EvalScript {
+		r.Out.Error(busy.BusyError())
+		return
+	}
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		call, millis := s.Server.Env.ScriptTracker.Function()
+		for _, t := range a {
+			if other, otherMillis := readFunctionCall(t.Reply); other != nil && otherMillis >= millis {
+				call, millis = other, otherMillis
+			}
+		}
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && call == nil {
+			r.Out.Error(errUnresponsive(unresponsive, "whether it runs a function is not known"))
+			return
+		}
+		w, set := r.Out, visibleFunctions(s, r)
+		w.Map(2)
+		if w.BulkString("running_script"); call == nil {
+			w.Null()
+		} else {
+			w.Map(3)
+			writeStrings(w, "name", call.Name, "command")
+			w.Array(len(call.Args))
+			for _, arg := range call.Args {
+				w.Bulk(arg)
+			}
+			w.BulkString("duration_ms")
+			w.Int(millis)
+		}
+		w.BulkString("engines")
+		w.Map(1)
+		w.BulkString(luaEngine)
+		w.Map(2)
+		w.BulkString("libraries_count")
+		w.Int(int64(len(set.Libraries)))
+		w.BulkString("functions_count")
+		w.Int(int64(set.Len()))
+	})
+}
+
+// functionStatsHere replies with the milliseconds, the name and the words of this node's oldest call, or with an empty array.
+func functionStatsForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	call, millis := srv.Env.ScriptTracker.Function()
+	if call == nil {
+		w.Array(0)
+		return
+	}
+	w.Array(2 + len(call.Args))
+	w.Int(millis)
+	w.BulkString(call.Name)
+	for _, arg := range call.Args {
+		w.Bulk(arg)
+	}
+}
+
+func readFunctionCall(response []byte) (call *saga.FunctionCall, millis int64) {
+	if response == nil {
+		return nil, 0
+	}
+	reply.Elements(response, func(v reply.Value) {
+		switch {
+		case v.Kind == ':':
+			millis = v.Int
+		case call == nil:
+			call = &saga.FunctionCall{Name: string(v.Bulk)}
+		default:
+			call.Args = append(call.Args, v.Bulk)
+		}
+	})
+	return call, millis
+}

@@ -1,0 +1,58 @@
+//go:build next
+
+package commands
+
+import (
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// What a build with the tag "next" has more, see shard/next_on.go.
+var (
+	laterCommands = []session.Command{{Spec: &nextNodesRow, Run: nextNodes, ForPeer: nextNodesHere}}
+	laterPrograms = []saga.Command{{Spec: &nextMsetRow, Run: nextMset}, {Spec: &nextCountRow, Run: nextCount}}
+)
+
+var (
+	nextMsetRow = command.Spec{
+		Name: "nextmset", Number: command.MaxNumber - 2, Group: command.GroupString, Arity: -3, Flags: command.Write,
+		Keys: []command.KeySpec{
+			{Access: command.OW | command.Update, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 2}},
+		},
+		Route: command.RouteSaga,
+	}
+	nextCountRow = command.Spec{
+		Name: "nextcount", Number: command.MaxNumber - 3, Group: command.GroupServer, Arity: 1, Flags: command.Write,
+		Route: command.RouteBroadcast,
+	}
+	nextNodesRow = command.Spec{
+		Name: "nextnodes", Number: command.MaxNumber - 4, Group: command.GroupServer, Arity: 1, Route: command.RouteLocal,
+	}
+)
+
+// nextMset sets one key after the other.
+func nextMset(t *saga.Tx) {
+	for i := 1; i+1 < len(t.Args); i += 2 {
+		t.DoOne(t.Find("nextset"), t.Args[0], t.Args[i], t.Args[i+1])
+	}
+	t.Out.OK()
+}
+
+// nextCount has each shard count itself.
+func nextCount(t *saga.Tx) {
+	steps := t.Steps(t.Shards())
+	for i := range steps {
+		steps[i] = saga.Step{Cmd: t.Find("~nextcount"), Args: [][]byte{nil}, Shard: i}
+	}
+	t.Do(steps)
+	t.Out.Int(int64(len(steps)))
+}
+
+// nextNodes has each node count itself.
+func nextNodes(s *session.Session, r *session.LocalCall) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) { r.Out.Int(1 + a.Sum()) })
+}
+
+func nextNodesHere(_ *session.Server, _ [][]byte, w *reply.Writer) { w.Int(1) }

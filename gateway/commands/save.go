@@ -1,0 +1,124 @@
+package commands
+
+import (
+	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+var saveSpec = command.Spec{
+	Name:       "save",
+	Number:     326,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "Saves all keys in a file of this node, and replies when that is done",
+	Complexity: "O(N), N the keys of the cluster",
+	Arity:      1,
+	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti,
+	Route:      command.RouteLocal,
+}
+
+var bgsaveSpec = command.Spec{
+	Name:       "bgsave",
+	Number:     327,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "Begins to save all keys in a file of this node",
+	Complexity: "O(1), and O(N) in the background, N the keys of the cluster",
+	Arity:      -1,
+	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "schedule", Type: command.ArgPureToken, Token: "SCHEDULE", Since: "3.2.2", Optional: true},
+	},
+	History: []command.Change{
+		{Since: "3.2.2", What: "Takes `SCHEDULE`."},
+	},
+}
+
+var lastsaveSpec = command.Spec{
+	Name:       "lastsave",
+	Number:     328,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "When all keys were saved last, in Unix seconds",
+	Complexity: "O(1)",
+	Arity:      1,
+	Flags:      command.Loading | command.Stale | command.Fast,
+	ACL:        command.CatAdmin | command.CatDangerous,
+	Tips:       []string{"nondeterministic_output"},
+	Route:      command.RouteLocal,
+}
+
+var bgrewriteaofSpec = command.Spec{
+	Name:       "bgrewriteaof",
+	Number:     329,
+	Group:      command.GroupServer,
+	Since:      "1.0.0",
+	Summary:    "Begins to shorten the log on this node's disk",
+	Complexity: "O(1), and O(N) in the background, N the keys of the node",
+	Arity:      1,
+	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
+	Route:      command.RouteLocal,
+}
+
+const (
+	errSaving    reply.Error = "ERR Background save already in progress"
+	errRewriting reply.Error = "ERR Background append only file rewriting already in progress"
+)
+
+// save replies once all keys are saved. Other clients are served meanwhile.
+func save(s *session.Session, r *session.LocalCall) {
+	r.Async(s, func(done func(any)) {
+		if !s.Server.Saver.Begin(func(err error) { done(err) }) {
+			done(errSaving)
+		}
+	}, func(r *session.LocalCall, v any) {
+		switch err := v.(type) {
+		case nil:
+			r.Out.OK()
+		case reply.Error:
+			r.Out.Error(err)
+		case error:
+			r.Out.Error(reply.Error("ERR the keys could not be saved: " + oneLine([]byte(err.Error()))))
+		}
+	})
+}
+
+// bgsave begins to save all keys. There is nothing here that SCHEDULE would have to wait for. In a transaction Redis
+// has other words for that.
+func bgsave(s *session.Session, r *session.LocalCall) {
+	switch {
+	case len(r.Args) > 2 || len(r.Args) == 2 && !argIs(r, 1, "schedule"):
+		r.Out.Error(reply.ErrSyntax)
+	case !s.Server.Saver.Begin(func(error) {}):
+		r.Out.Error(errSaving)
+	case r.Tx != nil:
+		r.Out.Simple("Background saving scheduled")
+	default:
+		r.Out.Simple("Background saving started")
+	}
+}
+
+// lastsave replies with the start of the node if the cluster has never saved its keys, as Redis does.
+func lastsave(s *session.Session, r *session.LocalCall) { r.Out.Int(lastSaved(s.Server).Unix()) }
+
+func lastSaved(srv *session.Server) time.Time {
+	if st := srv.Saver.Status(); !st.Last.IsZero() {
+		return st.Last
+	}
+	return srv.Started
+}
+
+func bgrewriteaof(s *session.Session, r *session.LocalCall) {
+	switch {
+	case !s.Server.Saver.Rewrite():
+		r.Out.Error(errRewriting)
+	case r.Tx != nil:
+		r.Out.Simple("Background append only file rewriting scheduled")
+	default:
+		r.Out.Simple("Background append only file rewriting started")
+	}
+}

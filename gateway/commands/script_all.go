@@ -1,0 +1,216 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Scripts are the cluster's: one that any node knows can be run at each. SCRIPT LOAD
+// and FLUSH reach all nodes before they answer, and the catalog, if it keeps scripts,
+// for those that come later.
+
+// libraryWait is how long SCRIPT LOAD waits for the catalog, without which the script
+// is known to all nodes of today.
+const scriptStoreTimeout = 3 * time.Second
+
+func scriptExists(s *session.Session, r *session.LocalCall) {
+	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
+		found := make([]bool, len(r.Args)-2)
+		for i, sha := range r.Args[2:] {
+			found[i] = s.Server.HasScript(sha)
+		}
+		for _, t := range a {
+			i := 0
+			if t.Reply != nil {
+				reply.Elements(t.Reply, func(v reply.Value) {
+					found[i] = found[i] || v.Int != 0
+					i++
+				})
+			}
+		}
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && slices.Contains(found, false) {
+			r.Out.Error(errUnresponsive(unresponsive, "its scripts are not known"))
+			return
+		}
+		writeFlags(r.Out, found)
+	})
+}
+
+func scriptExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	found := make([]bool, len(args)-2)
+	for i, sha := range args[2:] {
+		_, _, found[i] = srv.Env.Scripts.Script(sha)
+	}
+	writeFlags(w, found)
+}
+
+func writeFlags(w *reply.Writer, flags []bool) {
+	w.Array(len(flags))
+	for _, on := range flags {
+		if on {
+			w.Int(1)
+		} else {
+			w.Int(0)
+		}
+	}
+}
+
+func scriptFlush(s *session.Session, r *session.LocalCall) {
+	if len(r.Args) > 3 || len(r.Args) == 3 && !argIs(r, 2, "sync") && !argIs(r, 2, "async") {
+		r.Out.Error(errScriptFlushOption)
+		return
+	}
+	lib, ok := s.Server.Cluster.(session.ScriptStore)
+	if !ok || r.Tx != nil {
+		flushScriptCaches(s, r, 0)
+		return
+	}
+	var epoch uint64
+	flush := func(ctx context.Context) (err error) {
+		epoch, err = lib.FlushScripts(ctx)
+		return err
+	}
+	runCatalogOp(s, r, catalogTimeout, flush, func(r *session.LocalCall, err error) {
+		if err != nil {
+			r.Out.Error(clientError(s.Server, err))
+			return
+		}
+		flushScriptCaches(s, r, epoch)
+	})
+}
+
+// flushAll empties the caches of all nodes, once these know what the catalog's library
+// is since epoch: they would fill them from it.
+func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
+	if len(s.Server.Peers()) == 0 || r.Tx != nil {
+		s.Server.Env.Scripts.Flush()
+		r.Out.OK()
+		return
+	}
+	topo := s.Server.Env.Topology
+	flushed := func(a session.PeerReplies) bool {
+		all := topo.Load().Epoch >= epoch
+		a.Each(func(_ topology.MemberNumber, v reply.Value) { all = all && uint64(v.Int) >= epoch })
+		return all
+	}
+	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, a session.PeerReplies) {
+		s.Server.Env.Scripts.Flush()
+		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
+			r.Out.Error(errUnresponsive(unresponsive, "its scripts are not forgotten"))
+			return
+		}
+		r.Out.OK()
+	})
+}
+
+// scriptFlushHere replies with the epoch that the node had before.
+func scriptFlushForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
+	w.Int(int64(srv.Env.Topology.Load().Epoch))
+	srv.Env.Scripts.Flush()
+}
+
+// loadResult is the outcome of compiling and caching a script.
+type loadResult struct {
+	sha string
+	err error // a reply.Error
+}
+
+func loadScript(srv *session.Server, body []byte) (result loadResult) {
+	result.sha, result.err = srv.Env.Scripts.Load(body)
+	return result
+}
+
+// prepareScriptLoad returns the work of SCRIPT LOAD if it is too slow for an event loop.
+func prepareScriptLoad(srv *session.Server, args [][]byte) func() any {
+	if !srv.Env.Scripts.CompilesSlowly(args[2]) {
+		return nil
+	}
+	body := bytes.Clone(args[2])
+	return func() any { return loadScript(srv, body) }
+}
+
+func scriptLoad(s *session.Session, r *session.LocalCall) {
+	distribute := func(r *session.LocalCall, v any) { distributeScript(s, r, v.(loadResult)) }
+	if r.Tx != nil && r.Tx.Prepared != nil {
+		distribute(r, r.Tx.Prepared)
+	} else if work := prepareScriptLoad(s.Server, r.Args); work != nil && r.Tx == nil {
+		r.Async(s, func(done func(any)) { go func() { done(work()) }() }, distribute)
+	} else {
+		distribute(r, loadScript(s.Server, r.Args[2]))
+	}
+}
+
+// warnedInMinute limits the warnings about scripts that the catalog does not store to one per minute.
+var lastWarningMinute atomic.Int64
+
+// distributeScript gives a script that this node has loaded to the catalog and the other nodes, and replies.
+func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResult) {
+	if loaded.err != nil {
+		r.Out.Error(clientError(s.Server, loaded.err))
+		return
+	}
+	// Nodes that do not answer find it when they are asked to run it.
+	sendToPeers := func(r *session.LocalCall) {
+		r.QueryPeers(s, func(r *session.LocalCall, _ session.PeerReplies) { r.Out.BulkString(loaded.sha) })
+	}
+	lib, ok := s.Server.Cluster.(session.ScriptStore)
+	if !ok || r.Tx != nil {
+		sendToPeers(r)
+		return
+	}
+	if _, stored := lib.Script(loaded.sha); stored {
+		sendToPeers(r)
+		return
+	}
+	body := bytes.Clone(r.Args[2])
+	load := func(ctx context.Context) error { return lib.LoadScript(ctx, body) }
+	runCatalogOp(s, r, scriptStoreTimeout, load, func(r *session.LocalCall, err error) {
+		if now := time.Now().Unix() / 60; err != nil && lastWarningMinute.Swap(now) != now {
+			slog.Warn("script not stored in the catalog; it is lost when all current nodes have restarted",
+				"sha1", loaded.sha, "error", err)
+		}
+		sendToPeers(r)
+	})
+}
+
+// scriptLoadHere keeps a script that another node has compiled. This node compiles it when it first runs it.
+func scriptLoadForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
+	scripts := srv.Env.Scripts
+	scripts.AddFromPeer(args[2], scripts.Generation(), true)
+	w.OK()
+}
+
+// inCatalog does something that waits for the catalog.
+func runCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, do func(context.Context) error,
+	then func(r *session.LocalCall, err error)) {
+	r.Async(s, func(done func(any)) {
+		go func() {
+			ctx, cancel := context.WithTimeout(context.Background(), timeout)
+			defer cancel()
+			done(do(ctx))
+		}()
+	}, func(r *session.LocalCall, v any) {
+		err, _ := v.(error)
+		then(r, err)
+	})
+}
+
+// errSilent tells of nodes that are held to be up and do not answer.
+func errUnresponsive(names, consequence string) reply.Error {
+	return reply.Error("CLUSTERDOWN no answer from " + oneLine([]byte(names)) + ": " + consequence)
+}
+
+// numberOf reads an id that was checked before.
+func parseValidatedInt(arg []byte) int64 {
+	n, _ := num.ParseInt(arg)
+	return n
+}

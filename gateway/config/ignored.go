@@ -1,0 +1,117 @@
+package config
+
+import "slices"
+
+// ignored has the parameters of Redis that have no meaning here. CONFIG GET shows them, CONFIG SET refuses another value with the
+// reason, and a node that is started with one says that it has no effect.
+var ignoredParameters = slices.Concat(
+	unsupported("the process keeps its name, and shows no logo", []parameter{
+		{name: "always-show-logo", kind: boolean{}, defaultValue: "no", immutable: true},
+		{name: "set-proc-title", kind: boolean{}, defaultValue: "yes", immutable: true},
+		{name: "proc-title-template", kind: plainText{}, defaultValue: "{title} {listen-addr} {server-mode}"},
+	}),
+	unsupported("a node always tells systemd how it is, if that has started it", []parameter{
+		{name: "supervised", kind: enum{"upstart", "systemd", "auto", "no"}, defaultValue: "no", immutable: true},
+	}),
+	unsupported("that is left to the service manager: see OOMScoreAdjust and CPUAffinity of systemd", []parameter{
+		{name: "oom-score-adj", kind: enum{"no", "yes", "relative", "absolute"}, defaultValue: "no"},
+		{name: "oom-score-adj-values", kind: plainText{}, defaultValue: "0 200 800"},
+		{name: "server_cpulist", kind: plainText{}, immutable: true},
+		{name: "bio_cpulist", kind: plainText{}, immutable: true},
+		{name: "aof_rewrite_cpulist", kind: plainText{}, immutable: true},
+		{name: "bgsave_cpulist", kind: plainText{}, immutable: true},
+	}),
+	unsupported("a node never forks, so huge pages only make it faster", []parameter{
+		{name: "disable-thp", kind: boolean{}, defaultValue: "yes", immutable: true},
+	}),
+	unsupported("each event loop reads for its own clients", []parameter{
+		{name: "io-threads-do-reads", kind: boolean{}, defaultValue: "no", immutable: true},
+	}),
+	unsupported("the system chooses how connections to others are routed", []parameter{
+		{name: "bind-source-addr", kind: plainText{}},
+		{name: "socket-mark-id", kind: anyLong, defaultValue: "0", immutable: true},
+	}),
+	unsupported("it is about Redis's own checks and crash reports", []parameter{
+		{name: "crash-log-enabled", kind: boolean{}, defaultValue: "yes"},
+		{name: "crash-memcheck-enabled", kind: boolean{}, defaultValue: "yes"},
+		{name: "ignore-warnings", kind: plainText{}},
+	}),
+	unsupported("it is for Redis's own tests", []parameter{
+		{name: "key-load-delay", kind: anyInt, defaultValue: "0", hidden: true},
+		{name: "rdb-key-save-delay", kind: anyInt, defaultValue: "0", hidden: true},
+		{name: "watchdog-period", kind: anyInt, defaultValue: "0", hidden: true},
+		{name: "use-exit-on-panic", kind: boolean{}, defaultValue: "no", hidden: true},
+		{name: "loading-process-events-interval-bytes", kind: anyInt, defaultValue: "2097152", hidden: true},
+	}),
+	unsupported("this version has no jemalloc, and does not defragment memory", []parameter{
+		{name: "activedefrag", kind: boolean{}, defaultValue: "no"},
+		{name: "jemalloc-bg-thread", kind: boolean{}, defaultValue: "yes"},
+		{name: "active-defrag-cycle-min", kind: anyInt, defaultValue: "1"},
+		{name: "active-defrag-cycle-max", kind: anyInt, defaultValue: "25"},
+		{name: "active-defrag-threshold-lower", kind: anyInt, defaultValue: "10"},
+		{name: "active-defrag-threshold-upper", kind: anyInt, defaultValue: "100"},
+		{name: "active-defrag-max-scan-fields", kind: anyLong, defaultValue: "1000"},
+		{name: "active-defrag-ignore-bytes", kind: anyBytes, defaultValue: "104857600"},
+	}),
+	unsupported("the shards' cycle runs 10 times a second", []parameter{
+		{name: "hz", kind: anyInt, defaultValue: "10"},
+	}),
+	unsupported("the log in dir has a format of its own", []parameter{
+		{name: "aof-timestamp-enabled", kind: boolean{}, defaultValue: "no"},
+		{name: "aof-disable-auto-gc", kind: boolean{}, defaultValue: "no"},
+	}),
+	unsupported("files always have a checksum", []parameter{
+		{name: "rdbchecksum", kind: boolean{}, defaultValue: "yes", immutable: true},
+	}),
+	unsupported("a node that ends takes as long as handing its shards over does", []parameter{
+		{name: "shutdown-timeout", kind: anyInt, defaultValue: "10"},
+	}),
+	unsupported("no node can load modules", []parameter{
+		{name: "enable-module-command", kind: enum{"no", "yes", "local"}, defaultValue: "no", immutable: true},
+	}),
+	unsupported("dir and dbfilename never change while a node runs", []parameter{
+		{name: "enable-protected-configs", kind: enum{"no", "yes", "local"}, defaultValue: "no", immutable: true},
+	}),
+	unsupported("the backlog is as long as the system allows (net.core.somaxconn)", []parameter{
+		{name: "tcp-backlog", kind: anyInt, defaultValue: "511", immutable: true},
+	}),
+	unsupported("nodes keep copies of each other by themselves: see the setting copies", []parameter{
+		{name: "rdb-del-sync-files", kind: boolean{}, defaultValue: "no"},
+		{name: "repl-disable-tcp-nodelay", kind: boolean{}, defaultValue: "no"},
+		{name: "repl-diskless-load", kind: enum{"disabled", "on-empty-db", "swapdb"}, defaultValue: "disabled"},
+		{name: "repl-diskless-sync-max-replicas", kind: anyInt, defaultValue: "0"},
+		{name: "replica-lazy-flush", alias: "slave-lazy-flush", kind: boolean{}, defaultValue: "no"},
+		{name: "replica-ignore-maxmemory", alias: "slave-ignore-maxmemory", kind: boolean{}, defaultValue: "yes"},
+		{name: "replica-ignore-disk-write-errors", kind: boolean{}, defaultValue: "no"},
+		{name: "replica-announced", kind: boolean{}, defaultValue: "yes"},
+		{name: "replica-priority", alias: "slave-priority", kind: anyInt, defaultValue: "100"},
+		{name: "propagation-error-behavior", kind: enum{"ignore", "panic", "panic-on-replicas"}, defaultValue: "ignore"},
+	}),
+	unsupported("nodes have no cluster bus: see gossip-port, actor-port and stream-port", []parameter{
+		{name: "cluster-port", kind: anyPort, defaultValue: "0", immutable: true},
+		{name: "cluster-announce-bus-port", kind: anyPort, defaultValue: "0"},
+		{name: "cluster-link-sendbuf-limit", kind: anyBytes, defaultValue: "0"},
+	}),
+	unsupported("a node keeps its place in the cluster in dir", []parameter{
+		{name: "cluster-config-file", kind: plainText{}, defaultValue: "nodes.conf", immutable: true},
+	}),
+	unsupported("a copy takes over about three seconds after its node is lost", []parameter{
+		{name: "cluster-node-timeout", kind: anyLong, defaultValue: "15000"},
+		{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: boolean{}, defaultValue: "no"},
+		{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: anyInt, defaultValue: "10"},
+		{name: "cluster-migration-barrier", kind: anyInt, defaultValue: "1"},
+		{name: "cluster-allow-replica-migration", kind: boolean{}, defaultValue: "yes"},
+	}),
+	unsupported("a shard is served whenever its node is in touch with most of the cluster, and only then", []parameter{
+		{name: "cluster-require-full-coverage", kind: boolean{}, defaultValue: "no"},
+		{name: "cluster-allow-reads-when-down", kind: boolean{}, defaultValue: "no"},
+		{name: "cluster-allow-pubsubshard-when-down", kind: boolean{}, defaultValue: "yes"},
+	}),
+)
+
+func unsupported(reason string, list []parameter) []parameter {
+	for i := range list {
+		list[i].scope, list[i].fixedReason, list[i].noEffectReason = scopeNode, reason, reason
+	}
+	return list
+}

@@ -1,0 +1,195 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/data/num"
+)
+
+// value is one parameter's value: as CONFIG GET prints it and, for numbers and
+// switches, as a number.
+type value struct {
+	text string
+	n    int64
+}
+
+// kind is what a parameter takes. parse is given the present value, as some texts
+// change only a part of it, and answers with the reason for a refusal.
+type kind interface {
+	parse(current value, text string) (v value, reason string)
+}
+
+// toggle is yes or no.
+type boolean struct{}
+
+func (boolean) parse(_ value, text string) (value, string) {
+	switch strings.ToLower(text) {
+	case "yes":
+		return value{"yes", 1}, ""
+	case "no":
+		return value{"no", 0}, ""
+	}
+	return value{}, "argument must be 'yes' or 'no'"
+}
+
+// integer is a number within bounds, perhaps with a unit of memory.
+type integer struct {
+	min, max int64
+	memory   bool
+}
+
+// share is a number of bytes, or a percentage of maxmemory, which counts as a number below zero.
+type bytesOrPercent struct{}
+
+func (bytesOrPercent) parse(current value, text string) (value, string) {
+	digits, ok := strings.CutSuffix(text, "%")
+	if n, is := num.ParseInt([]byte(digits)); ok && is && n >= 0 {
+		if n > 100 {
+			return value{}, "percentage argument must be less or equal to 100"
+		}
+		if n == 0 {
+			return value{"0", 0}, ""
+		}
+		return value{text, -n}, ""
+	}
+	if _, ok := ParseMemory(text); !ok {
+		return value{}, "argument must be a memory or percent value"
+	}
+	return anyBytes.parse(current, text)
+}
+
+func (k integer) parse(_ value, text string) (value, string) {
+	n, ok := num.ParseInt([]byte(text))
+	if k.memory {
+		if n, ok = ParseMemory(text); !ok {
+			return value{}, "argument must be a memory value"
+		}
+	}
+	if !ok {
+		return value{}, "argument couldn't be parsed into an integer"
+	}
+	if n < k.min || n > k.max {
+		return value{}, fmt.Sprintf("argument must be between %d and %d inclusive", k.min, k.max)
+	}
+	return value{strconv.FormatInt(n, 10), n}, ""
+}
+
+// fileMode is the permissions of a file, in octal.
+type fileMode struct{}
+
+func (fileMode) parse(_ value, text string) (value, string) {
+	n, err := strconv.ParseUint(text, 8, 9)
+	if err != nil {
+		return value{}, "argument must be an octal number between 0 and 777 inclusive"
+	}
+	return value{strconv.FormatUint(n, 8), int64(n)}, ""
+}
+
+// choice is one of some words.
+type enum []string
+
+func (k enum) parse(_ value, text string) (value, string) {
+	word := strings.ToLower(text)
+	at := slices.Index(k, word)
+	if at < 0 {
+		return value{}, "argument(s) must be one of the following: " + strings.Join(k, ", ")
+	}
+	return value{word, int64(at)}, ""
+}
+
+// words is any text.
+type plainText struct{}
+
+func (plainText) parse(_ value, text string) (value, string) { return value{text: text}, "" }
+
+// fileName is the name of a file, without a folder.
+type fileName struct{}
+
+func (fileName) parse(_ value, text string) (value, string) {
+	if text == "" || strings.ContainsAny(text, `/\`) {
+		return value{}, "can't be a path, just a filename"
+	}
+	return value{text: text}, ""
+}
+
+// hostName is the name or the address of a host, of at most so many bytes, or nothing.
+type hostName struct{ maxLen int }
+
+func (k hostName) parse(_ value, text string) (value, string) {
+	if len(text) > k.maxLen || strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.:") != "" {
+		return value{}, fmt.Sprintf("argument must be a name or an address of at most %d characters", k.maxLen)
+	}
+	return value{text: text}, ""
+}
+
+// shutdownWords are options of SHUTDOWN, or "default".
+type shutdownFlags struct{}
+
+func (shutdownFlags) parse(_ value, text string) (value, string) {
+	known, given := enum{"default", "save", "nosave", "now", "force"}, strings.Split(strings.ToLower(text), " ")
+	for _, word := range given {
+		if _, reason := known.parse(value{}, word); reason != "" {
+			return value{}, reason
+		}
+	}
+	if slices.Contains(given, "save") && slices.Contains(given, "nosave") {
+		return value{}, "shutdown options SAVE and NOSAVE can't be used simultaneously"
+	}
+	options := slices.DeleteFunc(known[1:], func(word string) bool { return !slices.Contains(given, word) })
+	return value{text: cmp.Or(strings.Join(options, " "), "default")}, ""
+}
+
+// percentiles is a list of at most maxPercentiles numbers.
+type percentiles struct{}
+
+// maxPercentiles limits that list, because INFO repeats it for every command.
+const maxPercentiles = 100
+
+func (percentiles) parse(_ value, text string) (value, string) {
+	list := strings.Fields(text)
+	if len(list) > maxPercentiles {
+		return value{}, fmt.Sprintf("at most %d percentiles are allowed", maxPercentiles)
+	}
+	for i, word := range list {
+		p, ok := num.ParseFloat([]byte(word))
+		if !ok {
+			return value{}, "Invalid latency-tracking-info-percentiles parameters"
+		}
+		if !(p >= 0 && p <= 100) {
+			return value{}, "latency-tracking-info-percentiles parameters should sit between [0.0,100.0]"
+		}
+		const digits = 1e6 // as Redis shows them
+		list[i] = strconv.FormatFloat(math.Round(p*digits)/digits, 'f', -1, 64)
+	}
+	return value{text: strings.Join(list, " ")}, ""
+}
+
+// memoryUnits are what a memory value may end with, in lower case.
+var memoryUnits = map[string]int64{
+	"": 1, "b": 1,
+	"k": 1000, "kb": 1 << 10,
+	"m": 1000 * 1000, "mb": 1 << 20,
+	"g": 1000 * 1000 * 1000, "gb": 1 << 30,
+}
+
+// ParseMemory reads a number of bytes such as 64mb.
+func ParseMemory(text string) (n int64, ok bool) {
+	digits := 0
+	for digits < len(text) && text[digits] >= '0' && text[digits] <= '9' {
+		digits++
+	}
+	unit, known := memoryUnits[strings.ToLower(text[digits:])]
+	if digits == 0 || !known {
+		return 0, false
+	}
+	n, err := strconv.ParseInt(text[:digits], 10, 64)
+	if err != nil || n > (1<<63-1)/unit {
+		return 0, false
+	}
+	return n * unit, true
+}

@@ -1,0 +1,130 @@
+package config
+
+import (
+	"log/slog"
+
+	"github.com/troupedb/troupe/gateway/certs"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+)
+
+// Snapshot is the settings as those read them who obey them.
+type Snapshot struct {
+	Limits      *session.Limits
+	Engine      *engine.Config
+	Level       slog.Level // of loglevel
+	Persistence *Persistence
+	TLS         certs.Options
+	Users       acl.Stored // the Machine makes Limits.Users of it
+	// Ineffective lists the settings that have just changed although nothing obeys them. CONFIG SET accepts them for
+	// the sake of existing tools, and its reply cannot carry a warning, so the node logs one.
+	Ineffective []Description
+}
+
+func (s *Store) snapshot() *Snapshot {
+	return &Snapshot{
+		Limits: s.limits(), Engine: s.engine(), Level: levels[s.number("loglevel")].level, Persistence: s.persistence(),
+		Users: s.storedUsers(), TLS: s.tlsOptions(s.values),
+	}
+}
+
+func (s *Store) limits() *session.Limits {
+	return &session.Limits{
+		Access: session.Access{
+			AllChannels: s.text("acl-pubsub-default") == "allchannels", LogEntries: s.number("acllog-max-len"), MaxFailures: int(s.number("auth-max-failures")),
+		},
+		MaxClients:    int(s.node.ClientCapacity(s.number("maxclients"))),
+		MaxBulk:       s.number("proto-max-bulk-len"),
+		MaxQuery:      s.number("client-query-buffer-limit"),
+		MaxMemory:     s.number("maxmemory"),
+		IdleSeconds:   int(s.number("timeout")),
+		AuthSeconds:   int(s.number("auth-timeout")),
+		KeepAlive:     int(s.number("tcp-keepalive")),
+		BusyMillis:    s.number("busy-reply-threshold"),
+		ProtectedMode: s.enabled("protected-mode"),
+		CannotSave:    s.persistence().RejectsWrites(),
+		Replication:   s.replication(),
+		Debug:         session.DebugAccess(s.number("enable-debug-command")),
+		Output:        parseOutputLimits(s.text("client-output-buffer-limit")),
+		Slow: session.SlowLimits{
+			Micros: s.number("slowlog-log-slower-than"), Entries: s.number("slowlog-max-len"),
+			SpikeMillis: s.number("latency-monitor-threshold"), Tracking: s.enabled("latency-tracking"),
+		},
+	}
+}
+
+// replicas returns how many copies each key must have so that it may be written. A copy that lags is none, so
+// min-replicas-max-lag only switches that off.
+func (s *Store) minReplicas() int {
+	if s.number("min-replicas-max-lag") == 0 {
+		return 0
+	}
+	return int(s.number("min-replicas-to-write"))
+}
+
+// minImpliedClientMemory is the least that clients may use together if maxmemory is set and maxmemory-clients is not.
+const minImpliedClientMemory = 64 << 20
+
+// clientMemory returns how many bytes all clients' buffers may take, 0: any number. Client memory does not count toward
+// maxmemory, so a node with maxmemory always has a limit for it.
+func (s *Store) clientMemory() int64 {
+	const minBytes = 128 << 10 // with less nobody could speak to the node, as Redis has it
+	n := s.number("maxmemory-clients")
+	if n < 0 {
+		n = int64(float64(s.number("maxmemory")) * float64(-n) / 100)
+	}
+	switch maxMemory := s.number("maxmemory"); {
+	case n > 0:
+		return max(n, minBytes)
+	case maxMemory > 0:
+		return max(maxMemory, minImpliedClientMemory)
+	}
+	return 0
+}
+
+// maxReply returns the reply limit in bytes. Unless proto-max-reply-len is set, it is a quarter of maxmemory within
+// fixed bounds, because a growing reply briefly takes up to three times its size.
+func (s *Store) maxReply() int {
+	const minBytes, maxBytes = 1 << 20, 1 << 40 // with a lower limit even COMMAND DOCS and CONFIG would fail
+	if n := s.number("proto-max-reply-len"); n > 0 {
+		return int(min(max(n, minBytes), maxBytes))
+	}
+	if memory := s.number("maxmemory"); memory > 0 {
+		return int(min(max(memory/4, engine.MinAutoMaxReply), engine.DefaultMaxReply))
+	}
+	return engine.DefaultMaxReply
+}
+
+func (s *Store) engine() *engine.Config {
+	policy := keyspace.ParsePolicy(s.text("maxmemory-policy"))
+	lfu, importing := policy.LFU(), s.upstream() != nil
+	if importing { // the master evicts
+		policy = keyspace.ParsePolicy("noeviction")
+	}
+	return &engine.Config{
+		MaxBulkLen:       s.number("proto-max-bulk-len"),
+		MaxReply:         s.maxReply(),
+		HashMaxEntries:   int(s.number("hash-max-listpack-entries")),
+		HashMaxValue:     int(s.number("hash-max-listpack-value")),
+		ListMaxSize:      int(s.number("list-max-listpack-size")),
+		SetMaxIntset:     int(s.number("set-max-intset-entries")),
+		ZSetMaxEntries:   int(s.number("zset-max-listpack-entries")),
+		ZSetMaxValue:     int(s.number("zset-max-listpack-value")),
+		HLLSparseMax:     int(s.number("hll-sparse-max-bytes")),
+		StreamMaxEntries: int(s.number("stream-node-max-entries")),
+		StreamMaxBytes:   int(s.number("stream-node-max-bytes")),
+		TrackedKeys:      s.number("tracking-table-max-keys"),
+		Notify:           engine.Class(s.number("notify-keyspace-events")),
+		AccessPolicy: keyspace.AccessPolicy{
+			LFU: lfu, NoExpiry: importing,
+			LogFactor: int(s.number("lfu-log-factor")), DecayMinutes: int(s.number("lfu-decay-time")),
+		},
+		Eviction: engine.Eviction{
+			MaxMemory: s.number("maxmemory"), Policy: policy,
+			Samples: int(s.number("maxmemory-samples")), Tenacity: int(s.number("maxmemory-eviction-tenacity")),
+			MaxClients: s.clientMemory(),
+		},
+	}
+}

@@ -1,0 +1,289 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/troupedb/troupe/coordinator/catalog"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/data/glob"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Store is a node's settings. It is safe for concurrent use.
+type Store struct {
+	mu     sync.Mutex
+	params map[string]*parameter // by name and by alias
+	values map[*parameter]value
+	names  []string // of params, sorted
+	node   Node
+	file   fileState
+}
+
+// Machine is what settings are for: a node, on a machine that has limits of its own.
+type Node interface {
+	// Apply obeys the settings. It is given the whole at once and after each change,
+	// one call at a time.
+	Apply(*Snapshot)
+	// Clients returns how many clients can be connected at once if n are asked for.
+	ClientCapacity(n int64) int64
+}
+
+// New returns the settings of a node, with start, which may name any parameter,
+// in place of defaults.
+func New(start map[string]string, m Node) (*Store, error) {
+	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, node: m}
+	for i := range parameters {
+		p := &parameters[i]
+		s.params[p.name] = p
+		if p.alias != "" {
+			s.params[p.alias] = p
+		}
+		text, given := start[p.name]
+		if !given {
+			text = p.defaultValue
+		}
+		v, reason := p.kind.parse(value{text: p.defaultValue}, text)
+		if reason != "" {
+			return nil, &StartError{p.name, text, reason}
+		}
+		s.values[p] = v
+	}
+	s.file.values = s.values
+	s.names = slices.DeleteFunc(slices.Sorted(maps.Keys(s.params)), func(name string) bool { return s.params[name].internal || s.params[name].hidden })
+	m.Apply(s.snapshot())
+	return s, nil
+}
+
+// About is what a person wants to know of a setting beside its value.
+type Metadata struct {
+	Default string `json:"default"`
+	PerNode bool   `json:"of_node"` // each node has its own
+	Fixed   bool   `json:"fixed"`   // CONFIG SET does not change it
+	Ignored string `json:"ignored"` // why it has no effect, "": it has
+}
+
+// Describe returns all settings by their names, without aliases.
+func Describe() map[string]Metadata {
+	all := map[string]Metadata{}
+	for i := range parameters {
+		if p := &parameters[i]; !p.internal {
+			all[p.name] = Metadata{p.defaultValue, p.scope == scopeNode, p.immutable || p.fixedReason != "", p.noEffectReason}
+		}
+	}
+	return all
+}
+
+// Refusal returns why CONFIG SET would refuse a value for a parameter that there is, "" if it would not.
+func Validate(name, text string) (reason string) {
+	for i := range parameters {
+		if parameters[i].name == name {
+			_, reason = parameters[i].kind.parse(value{}, text)
+		}
+	}
+	return reason
+}
+
+// StartError tells of a start value that cannot be.
+type StartError struct{ Name, Value, Reason string }
+
+func (e *StartError) Error() string { return e.Name + " " + e.Value + ": " + e.Reason }
+
+// Value returns the value of a parameter as CONFIG GET shows it. The name is
+// the program's own, so it is there.
+func (s *Store) Value(name string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.params[name]
+	if p == nil {
+		panic("settings: no parameter " + name)
+	}
+	return s.values[p].text
+}
+
+// Get implements session.Config. A name without wildcards is shown as it was
+// asked for.
+func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var found []session.ConfigPair
+	seen := map[string]bool{}
+	add := func(shown, name string) {
+		if p := s.params[name]; p != nil && !p.internal && !seen[shown] {
+			seen[shown] = true
+			found = append(found, session.ConfigPair{Name: shown, Value: s.displayValue(p)})
+		}
+	}
+	for _, pattern := range patterns {
+		if !strings.ContainsAny(string(pattern), "[*?") {
+			add(string(pattern), strings.ToLower(string(pattern)))
+			continue
+		}
+		for _, name := range s.names {
+			if glob.Match(pattern, []byte(name), true) {
+				add(name, name)
+			}
+		}
+	}
+	return found
+}
+
+// Set implements session.Config: all pairs of name and value are taken, or none.
+func (s *Store) Set(pairs [][]byte) reply.Error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, values, err := s.applyPairs(pairs)
+	if err != "" {
+		return err
+	}
+	s.apply(values)
+	return ""
+}
+
+// apply replaces the current values and passes them to the node.
+func (s *Store) apply(values map[*parameter]value) {
+	previous := s.values
+	s.values = values
+	snapshot := s.snapshot()
+	for i := range parameters {
+		if p := &parameters[i]; p.noEffectReason != "" && values[p] != previous[p] {
+			snapshot.Ineffective = append(snapshot.Ineffective, Description{Name: p.name, NoEffectReason: p.noEffectReason})
+		}
+	}
+	s.node.Apply(snapshot)
+}
+
+// Split implements session.Config.
+func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err reply.Error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	changes, values, err := s.applyPairs(pairs)
+	if err != "" {
+		return nil, nil, err
+	}
+	for i, p := range changes {
+		if p.scope != scopeCluster {
+			local = append(local, pairs[2*i], pairs[2*i+1])
+		} else {
+			clusterWide = append(clusterWide, p.name, values[p].text)
+		}
+	}
+	return clusterWide, local, ""
+}
+
+// Adopt implements session.Config. What the cluster has set goes before what the node
+// was started with. Whether values go together was looked at by the
+// node that has set them; what two have set at the same time all take alike.
+func (s *Store) Adopt(pairs []string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.adopt(pairs)
+}
+
+func (s *Store) adopt(pairs []string) error {
+	var errs []error
+	values := maps.Clone(s.values)
+	for i := 0; i+1 < len(pairs); i += 2 {
+		p := s.params[pairs[i]]
+		if p == nil || p.scope == scopeNode || p.immutable {
+			errs = append(errs, fmt.Errorf("%s is no setting of the cluster in this version", oneLine(pairs[i])))
+			continue
+		}
+		v, reason := p.kind.parse(values[p], pairs[i+1])
+		if reason == "" && p.fixedReason != "" && v != values[p] {
+			reason = p.fixedReason
+		}
+		if reason != "" {
+			errs = append(errs, fmt.Errorf("%s: %s", p.name, reason))
+			continue
+		}
+		values[p] = v
+	}
+	if n := values[s.params["maxclients"]].n; s.node.ClientCapacity(n) < n {
+		errs = append(errs, fmt.Errorf("maxclients: this node can take %d, as its `ulimit -n` is low", s.node.ClientCapacity(n)))
+	}
+	if !maps.Equal(values, s.values) {
+		s.apply(values)
+	}
+	return errors.Join(errs...)
+}
+
+// changed returns what the pairs change, in their order, and the values after them.
+func (s *Store) applyPairs(pairs [][]byte) ([]*parameter, map[*parameter]value, reply.Error) {
+	if len(pairs)%2 != 0 {
+		return nil, nil, reply.ErrSyntax
+	}
+	changes, err := s.lookupSettable(pairs)
+	if err != "" {
+		return nil, nil, err
+	}
+	values := maps.Clone(s.values)
+	for i, p := range changes {
+		v, reason := p.kind.parse(values[p], string(pairs[2*i+1]))
+		if reason == "" && p.fixedReason != "" && v != s.values[p] {
+			reason = p.fixedReason
+		}
+		if reason != "" {
+			return nil, nil, errConfigSet(strings.ToLower(string(pairs[2*i])), reason)
+		}
+		values[p] = v
+	}
+	if name, reason := s.checkCapacity(values); reason != "" {
+		return nil, nil, errConfigSet(name, reason)
+	}
+	if name, reason := s.validateTLS(changes, values); reason != "" {
+		return nil, nil, errConfigSet(name, reason)
+	}
+	if p := s.params["requirepass"]; values[p] != s.values[p] {
+		changes, values[s.params[requirepassSuperseded]] = append(changes, s.params[requirepassSuperseded]), value{}
+	}
+	return changes, values, ""
+}
+
+// find looks up the names of pairs, and refuses those that cannot be set.
+func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
+	var found []*parameter
+	for i := 0; i < len(pairs); i += 2 {
+		name := string(pairs[i])
+		p := s.params[strings.ToLower(name)]
+		switch {
+		case p == nil || p.internal:
+			return nil, reply.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + oneLine(name) + "'")
+		case p.immutable:
+			return nil, errConfigSet(name, "can't set immutable config")
+		case slices.Contains(found, p):
+			return nil, errConfigSet(name, "duplicate parameter")
+		case len(pairs[i+1]) > catalog.MaxSettingValue:
+			return nil, errConfigSet(name, fmt.Sprintf("argument must not be longer than %d bytes", catalog.MaxSettingValue))
+		}
+		found = append(found, p)
+	}
+	return found, ""
+}
+
+// conflict names a value that does not go together with another, or with the machine,
+// and why.
+func (s *Store) checkCapacity(values map[*parameter]value) (name, reason string) {
+	clients := s.params["maxclients"]
+	if n := values[clients].n; values[clients] != s.values[clients] && s.node.ClientCapacity(n) < n {
+		return "maxclients", fmt.Sprintf("The operating system is not able to handle the specified number of clients, try with %d", s.node.ClientCapacity(n))
+	}
+	return "", ""
+}
+
+func errConfigSet(name, reason string) reply.Error {
+	return reply.Error("ERR CONFIG SET failed (possibly related to argument '" + oneLine(name) + "') - " + reason)
+}
+
+// oneLine keeps a client's word from ending the error line early.
+func oneLine(word string) string {
+	return strings.NewReplacer("\r", " ", "\n", " ").Replace(word)
+}
+
+func (s *Store) number(name string) int64 { return s.values[s.params[name]].n }
+func (s *Store) text(name string) string  { return s.values[s.params[name]].text }
+func (s *Store) enabled(name string) bool { return s.number(name) != 0 }

@@ -1,0 +1,479 @@
+package eventloop
+
+import (
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// maxEvents is how many ready sockets one wait reports.
+	maxEvents = 512
+	// acceptBatch bounds the connections accepted in one turn, so that a rush
+	// of new ones does not starve those that are there.
+	acceptBatch = 64
+	allEvents   = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
+)
+
+// Epoll is the event-loop driver.
+type Epoll struct {
+	handler        Handler
+	loops          []*loop
+	next           atomic.Uint32
+	keepAlive      func() int // seconds, 0: off
+	dedicatedProcs bool       // see Options
+	gate           OutputGate
+	wg             sync.WaitGroup
+	acceptErrors   AcceptErrorLog
+	nesting        nesting
+}
+
+// NewEpoll starts event loops. keepAlive gives the TCP keepalive of new connections in
+// seconds, 0 for none.
+func NewEpoll(o Options, h Handler, keepAlive func() int) (*Epoll, error) {
+	d := &Epoll{handler: h, keepAlive: keepAlive, dedicatedProcs: o.DedicatedProcs, gate: OutputGate{Log: o.Log}}
+	for range o.Loops {
+		l, err := newLoop(d)
+		if err != nil {
+			for _, created := range d.loops {
+				created.close()
+			}
+			return nil, fmt.Errorf("create event loop: %w", err)
+		}
+		d.loops = append(d.loops, l)
+	}
+	for _, l := range d.loops {
+		d.wg.Add(1)
+		if g := nest(l, &o); g != nil {
+			go g.run()
+		} else {
+			go l.run()
+		}
+	}
+	return d, nil
+}
+
+// Serve implements Driver. The listener itself is closed; its socket lives on.
+func (d *Epoll) Serve(l net.Listener, open Opener) error {
+	fd, err := dupSocket(l)
+	l.Close()
+	if err != nil {
+		return fmt.Errorf("take over listener: %w", err)
+	}
+	first := d.loops[0]
+	done := make(chan error, 1)
+	if !first.post(func() { done <- first.listen(listener{fd, open}) }) {
+		unix.Close(fd)
+		return net.ErrClosed
+	}
+	if err := <-done; err != nil {
+		return fmt.Errorf("take over listener: %w", err)
+	}
+	return nil
+}
+
+// Refuse implements Driver.
+func (d *Epoll) CloseListeners() {
+	acceptor, done := d.loops[0], make(chan struct{})
+	if acceptor.post(func() { acceptor.closeListeners(); close(done) }) {
+		<-done
+	}
+}
+
+// refuse closes the listening sockets, once those are accepted that have connected already.
+func (l *loop) closeListeners() {
+	for _, ln := range l.listeners {
+		l.accept(ln)
+		unix.Close(ln.fd)
+	}
+	l.listeners = nil
+}
+
+// Adopt implements Driver.
+func (d *Epoll) Adopt(sock net.Conn, worker any, open Opener) error {
+	sock, tls := unwrapTLS(sock)
+	fd, err := dupSocket(sock)
+	sock.Close()
+	if err != nil {
+		return fmt.Errorf("adopt connection: %w", err)
+	}
+	for _, l := range d.loops {
+		if l.worker != worker {
+			continue
+		}
+		if l.post(func() { l.open(fd, nil, tls, open) }) {
+			return nil
+		}
+	}
+	unix.Close(fd)
+	return net.ErrClosed
+}
+
+// Workers implements Driver.
+func (d *Epoll) Workers() []any {
+	workers := make([]any, len(d.loops))
+	for i, l := range d.loops {
+		workers[i] = l.worker
+	}
+	return workers
+}
+
+func (d *Epoll) postFuncs() (all []PostFunc) {
+	for _, l := range d.loops {
+		all = append(all, l.post)
+	}
+	return all
+}
+
+// takeOver returns a descriptor of the socket that does not block.
+func dupSocket(sock any) (fd int, err error) {
+	s, ok := sock.(syscall.Conn)
+	if !ok {
+		return -1, fmt.Errorf("%T is no socket", sock)
+	}
+	raw, err := s.SyscallConn()
+	if err != nil {
+		return -1, err
+	}
+	var dupErr error
+	if err := raw.Control(func(s uintptr) { fd, dupErr = unix.FcntlInt(s, unix.F_DUPFD_CLOEXEC, 0) }); err != nil {
+		return -1, err
+	}
+	if dupErr != nil {
+		return -1, dupErr
+	}
+	if err := unix.SetNonblock(fd, true); err != nil {
+		unix.Close(fd)
+		return -1, err
+	}
+	return fd, nil
+}
+
+// listener is a listening socket and who opens its connections.
+type listener struct {
+	fd   int
+	open Opener
+}
+
+// Close implements Driver.
+func (d *Epoll) Close() {
+	for _, l := range d.loops {
+		l.post(func() { l.stopping = true })
+	}
+	d.wg.Wait()
+}
+
+// loop is one event loop: the goroutine that runs it owns everything but posted.
+type loop struct {
+	driver         *Epoll
+	worker         any
+	epfd           int
+	wakefd         int
+	listeners      []listener
+	conns          []*epollConn // nil: a free index
+	free           []int32      // indexes of conns
+	lastGeneration int32        // counts connections, to tell those with the same descriptor apart
+	events         [maxEvents]unix.EpollEvent
+	pending        connList // have unread bytes in their socket or buffer, or much to send
+	held           heldConns
+	readBuf        []byte
+	writeBuf       []byte // the shared write buffer, nil while a connection uses it
+	stopping       bool
+	yielder        yielder
+	batch          readBatch
+
+	mu          sync.Mutex
+	posted      []func()
+	postedSpare []func() // the memory of the last turn's
+	closed      bool
+	wakePending atomic.Bool // a wake-up is under way
+}
+
+// list is connections that the loop is to see to.
+type connList struct {
+	conns []*epollConn
+	spare []*epollConn // the memory of the last list
+}
+
+func (l *connList) add(c *epollConn) { l.conns = append(l.conns, c) }
+
+// take calls f with those on the list, which begins anew.
+func (l *connList) drain(f func(*epollConn)) {
+	if len(l.conns) == 0 {
+		return
+	}
+	conns := l.conns
+	l.conns = l.spare[:0]
+	for _, c := range conns {
+		f(c)
+	}
+	clear(conns)
+	l.spare = conns
+}
+
+func newLoop(d *Epoll) (*loop, error) {
+	epfd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	wakefd, err := unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
+	if err != nil {
+		unix.Close(epfd)
+		return nil, err
+	}
+	l := &loop{
+		driver: d, worker: d.handler.NewWorker(), epfd: epfd, wakefd: wakefd,
+		readBuf: make([]byte, ReadBufferSize), writeBuf: make([]byte, 0, writeBufferSize),
+		yielder: yielder{backoff: 1},
+	}
+	moved := func() { l.held.watching = false }
+	l.held.wake = func() { l.post(moved) }
+	if err := l.register(wakefd, unix.EPOLLIN|unix.EPOLLET, int32(wakefd), 0); err != nil {
+		l.close()
+		return nil, err
+	}
+	return l, nil
+}
+
+// register adds a descriptor to the loop's epoll set. Its events carry the connection's index and
+// generation or, for other descriptors, their number and generation 0.
+func (l *loop) register(fd int, events uint32, index, generation int32) error {
+	ev := unix.EpollEvent{Events: events, Fd: index, Pad: generation}
+	return unix.EpollCtl(l.epfd, unix.EPOLL_CTL_ADD, fd, &ev)
+}
+
+// post makes the loop run f, unless it has ended. The wake-up is written under
+// the mutex: after the end its descriptor may be somebody else's.
+func (l *loop) post(f func()) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return false
+	}
+	l.posted = append(l.posted, f)
+	if l.wakePending.CompareAndSwap(false, true) {
+		// Any write is an edge, so nobody need read the counter. One write a
+		// turn does not fill it in the life of a machine.
+		one := uint64(1)
+		_, _, _ = unix.RawSyscall(unix.SYS_WRITE, uintptr(l.wakefd), uintptr(unsafe.Pointer(&one)), 8)
+	}
+	return true
+}
+
+// run runs the loop's turns.
+func (l *loop) run() {
+	defer l.driver.wg.Done()
+	step := func() {}
+	if len(l.driver.loops) == 1 {
+		step = l.driver.nesting.step
+	}
+	for !l.stopping {
+		n := l.wait()
+		step()
+		l.iterate(n)
+		step()
+	}
+	step()
+	l.shutdown()
+}
+
+// turn handles the first n events, and those that gather finds. Posted functions come first: a message that was posted before a client
+// sent its next command is sent before that command is answered.
+func (l *loop) iterate(n int) {
+	for handled := 0; ; {
+		l.runPosted()
+		for i := 0; i < n; {
+			if served := l.serveBatch(l.events[i:n]); served > 0 {
+				i += served
+				continue
+			}
+			l.handleEvent(&l.events[i])
+			i++
+		}
+		l.runPending()
+		l.runPosted()
+		handled += n
+		if n = l.pollMore(handled); n == 0 {
+			break
+		}
+	}
+	mayYield := l.driver.handler.EndIteration(l.worker)
+	l.yielder.mayYield = l.releaseHeld() && mayYield
+}
+
+// wait blocks until something is ready, unless there is work left.
+func (l *loop) wait() int {
+	switch {
+	case len(l.pending.conns) > 0:
+		return l.poll(0, 0)
+	case l.driver.dedicatedProcs:
+		if n := l.poll(0, rawWaitMillis); n != 0 {
+			return n + l.yielder.yield(l, n)
+		}
+	}
+	n, err := unix.EpollWait(l.epfd, l.events[:], -1)
+	if err != nil && err != unix.EINTR {
+		panic(fmt.Sprintf("netloop: epoll_wait: %v", err)) // a wrong descriptor: a defect
+	}
+	return max(n, 0)
+}
+
+// ownedWait is how many milliseconds a loop waits before it tells the runtime that it blocks. While
+// any goroutine is in a system call that the runtime knows of, its monitor thread looks every 20 µs,
+// which was a tenth of a loaded node's CPU. To stop the goroutine, the runtime sends a signal, which
+// ends the wait.
+const rawWaitMillis = 10
+
+// poll waits up to timeout milliseconds without telling the runtime. It appends to the first have
+// events, fewer than maxEvents, and returns how many it has added.
+func (l *loop) poll(offset, timeout int) int {
+	n, _, err := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epfd),
+		uintptr(unsafe.Pointer(&l.events[offset])), uintptr(maxEvents-offset), uintptr(timeout), 0, 0)
+	switch err {
+	case 0:
+		return int(n)
+	case unix.EINTR:
+		return 0
+	}
+	panic(fmt.Sprintf("netloop: epoll_wait: %v", err)) // a wrong descriptor: a defect
+}
+
+// event handles one ready descriptor.
+func (l *loop) handleEvent(ev *unix.EpollEvent) {
+	if ev.Pad != 0 {
+		if c := l.conn(ev); c != nil {
+			c.handleEvents(ev.Events)
+		}
+		return
+	}
+	for _, ln := range l.listeners {
+		if ln.fd == int(ev.Fd) {
+			l.accept(ln)
+		}
+	}
+	if g := l.driver.nesting.nested.Load(); g != nil && g.loop.epfd == int(ev.Fd) {
+		g.runIteration()
+	}
+}
+
+// conn returns the connection of an event, or nil: a connection that was closed in this turn may
+// have an event left, and a new connection may have its index.
+func (l *loop) conn(ev *unix.EpollEvent) *epollConn {
+	if ev.Pad == 0 {
+		return nil
+	}
+	if c := l.conns[ev.Fd]; c != nil && c.generation == ev.Pad {
+		return c
+	}
+	return nil
+}
+
+// add gives a connection an index.
+func (l *loop) add(c *epollConn) {
+	if n := len(l.free) - 1; n >= 0 {
+		c.index, l.free = l.free[n], l.free[:n]
+		l.conns[c.index] = c
+		return
+	}
+	c.index = int32(len(l.conns))
+	l.conns = append(l.conns, c)
+}
+
+func (l *loop) remove(c *epollConn) {
+	l.conns[c.index] = nil
+	l.free = append(l.free, c.index)
+}
+
+func (l *loop) runPending() {
+	l.pending.drain(func(c *epollConn) {
+		c.queued = false
+		if !c.closed {
+			c.process()
+		}
+	})
+}
+
+func (l *loop) runPosted() {
+	if !l.wakePending.Load() {
+		return
+	}
+	l.wakePending.Store(false)
+	l.mu.Lock()
+	list := l.posted
+	l.posted, l.postedSpare = l.postedSpare[:0], nil
+	l.mu.Unlock()
+	for _, f := range list {
+		f()
+	}
+	clear(list)
+	if cap(list) <= maxRetainedPosts {
+		l.postedSpare = list
+	}
+}
+
+// shutdown ends the loop. It runs what was posted, and sends what the sockets still take.
+func (l *loop) shutdown() {
+	for _, ln := range l.listeners {
+		unix.Close(ln.fd)
+	}
+	l.listeners = nil
+	l.runPosted()
+	l.releaseHeld()
+	l.closeAll()
+	l.driver.handler.EndIteration(l.worker)
+	l.close()
+	// Connections that the accepting loop handed over meanwhile.
+	for _, f := range l.posted {
+		f()
+	}
+	l.posted = nil
+	l.closeAll()
+}
+
+func (l *loop) closeAll() {
+	for _, c := range l.conns {
+		if c != nil {
+			c.flush()
+			c.close()
+		}
+	}
+}
+
+// end closes the loop's descriptors. Nothing can be posted any more.
+func (l *loop) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+	unix.Close(l.epfd)
+	unix.Close(l.wakefd)
+}
+
+// listen adds a listening socket.
+func (l *loop) listen(ln listener) error {
+	if err := l.register(ln.fd, unix.EPOLLIN, int32(ln.fd), 0); err != nil {
+		unix.Close(ln.fd)
+		return err
+	}
+	l.listeners = append(l.listeners, ln)
+	return nil
+}
+
+// pauseAccept ignores a listener for acceptRest.
+func (l *loop) pauseAccept(listener int) {
+	ev := unix.EpollEvent{Fd: int32(listener)}
+	if unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) != nil {
+		return // then it is tried again at once
+	}
+	time.AfterFunc(acceptBackoff, func() {
+		l.post(func() {
+			ev := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(listener)}
+			_ = unix.EpollCtl(l.epfd, unix.EPOLL_CTL_MOD, listener, &ev) // needs no memory, so it cannot fail
+		})
+	})
+}

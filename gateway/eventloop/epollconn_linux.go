@@ -1,0 +1,384 @@
+package eventloop
+
+import (
+	"net"
+	"net/netip"
+	"os"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// epollConn is a connection of a loop.
+type epollConn struct {
+	Conn
+	loop              *loop
+	sock              int
+	tls               *tlsState // nil: it has none
+	index, generation int32     // in loop.conns; which connection it is of those that had the index
+	batchInput        []byte    // input in loop.read that arrivals has read
+	readable          bool      // the socket may have unread bytes
+	queued            bool      // is in loop.again
+	ownsBuf           bool      // W.Buf is the connection's own, with output still unsent
+}
+
+// discardBatch is how much unread input of a refused client is read before its connection is
+// closed: the system drops the last reply if a socket is closed with unread input. A client that
+// sends more than this loses it.
+const maxDiscard = 1 << 20
+
+func (l *loop) accept(ln listener) {
+	for range acceptBatch {
+		fd, sa, err := unix.Accept4(ln.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		switch err {
+		case nil:
+		case unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM:
+			l.driver.acceptErrors.Report(err)
+			l.pauseAccept(ln.fd)
+			return
+		default:
+			return // no more connections, or one that has ended: the next turn tries again
+		}
+		d := l.driver
+		to := d.loops[int(d.next.Add(1))%len(d.loops)]
+		if to == l {
+			l.open(fd, sa, nil, ln.open)
+		} else if !to.post(func() { to.open(fd, sa, nil, ln.open) }) {
+			unix.Close(fd)
+		}
+	}
+}
+
+// open opens a connection. sa is the client's address, nil: the socket tells it.
+func (l *loop) open(fd int, sa unix.Sockaddr, tls *tlsState, open Opener) {
+	if l.closed {
+		unix.Close(fd)
+		return
+	}
+	// Both are hints for speed and for finding dead peers; a socket that does
+	// not take them still works.
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	if s := l.driver.keepAlive(); s > 0 {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, s)
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, max(s/keepAliveProbes, 1))
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes)
+	}
+	l.lastGeneration = max(l.lastGeneration+1, 1) // 0 is for descriptors that are not connections
+	c := &epollConn{loop: l, sock: fd, generation: l.lastGeneration}
+	c.drv, c.worker, c.gate, c.flushesPerIteration = c, l.worker, &l.driver.gate, true
+	if tls != nil {
+		c.tls, tls.sock = tls, fd
+		c.readable = true // the handshake may have read input
+	}
+	if sa == nil {
+		sa, _ = unix.Getpeername(fd) // if that fails, the client has no address and so no trust
+	}
+	c.Remote = formatAddr(sa)
+	if local, err := unix.Getsockname(fd); err == nil {
+		c.Local = formatAddr(local)
+		if _, ok := local.(*unix.SockaddrUnix); ok {
+			c.Remote = c.Local
+		}
+	}
+	c.borrowBuffer()
+	c.session = open(&c.Conn, l.worker)
+	l.add(c)
+	if c.session == nil {
+		c.closing = true
+	}
+	c.flushAndRequeue()
+	if !c.closed && l.register(fd, allEvents, c.index, c.generation) != nil {
+		c.close() // the system has no memory to watch it
+	}
+}
+
+func formatAddr(sa unix.Sockaddr) string {
+	switch a := sa.(type) {
+	case *unix.SockaddrInet4:
+		return netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port)).String()
+	case *unix.SockaddrInet6:
+		return netip.AddrPortFrom(netip.AddrFrom16(a.Addr).Unmap(), uint16(a.Port)).String()
+	case *unix.SockaddrUnix:
+		return a.Name + ":0"
+	}
+	return noAddress
+}
+
+func (c *epollConn) fd() int { return c.sock }
+
+func (c *epollConn) post(f func()) {
+	c.loop.post(func() {
+		if !c.closed {
+			c.borrowBuffer()
+			c.AwaitCommit()
+			f()
+			if !c.closed {
+				c.flushAndRequeue()
+			}
+		}
+	})
+}
+
+func (c *epollConn) postLoop(f func()) { c.loop.post(f) }
+
+// ready handles an event of the socket.
+func (c *epollConn) handleEvents(events uint32) {
+	// A Unix socket says EPOLLHUP as soon as its client closes, whose last commands may still be unread.
+	if events&unix.EPOLLERR != 0 || events&unix.EPOLLHUP != 0 && !c.IsUnix() {
+		c.close()
+		return
+	}
+	if events&unix.EPOLLRDHUP != 0 {
+		c.hangup = true
+	}
+	if events&(unix.EPOLLIN|unix.EPOLLRDHUP) != 0 {
+		c.readable = true
+	}
+	if events&unix.EPOLLOUT != 0 && c.ownsBuf {
+		c.flush()
+		if c.closed {
+			return
+		}
+	}
+	c.process()
+}
+
+// work gives the session its unread input, or reads once, and sends the replies.
+func (c *epollConn) process() {
+	if c.processInput() {
+		c.flushAndRequeue()
+	}
+}
+
+// feed is work without sending. It is false if the connection has ended.
+func (c *epollConn) processInput() bool {
+	fresh := c.batchInput
+	c.batchInput = nil
+	switch {
+	case !c.inputBlocked(0):
+		if len(fresh) == 0 && !c.unprocessed && c.readable && c.target == nil {
+			n, ok := c.receive(c.readBuffer())
+			if !ok {
+				return false
+			}
+			fresh, c.shortRead = c.loop.readBuf[:n], c.shortRead && n == 0
+		}
+		if c.unprocessed || len(fresh) > 0 {
+			c.borrowBuffer()
+			c.deliver(fresh)
+		}
+		if c.target != nil && c.readable && !c.closed && !c.inputBlocked(0) {
+			return c.readIntoTarget()
+		}
+	case len(fresh) > 0: // it was stopped after arrivals had read its input
+		c.in, c.unprocessed = append(c.in, fresh...), true
+	}
+	return !c.closed
+}
+
+// buffer returns the part of the loop's buffer that the next input is read into.
+func (c *epollConn) readBuffer() []byte {
+	if c.shortRead {
+		return c.loop.readBuf[:shortReadSize]
+	}
+	return c.loop.readBuf
+}
+
+// fill reads into the session's read target. It is false if the connection has ended.
+func (c *epollConn) readIntoTarget() bool {
+	l := c.target
+	n, ok := c.receive(l.Buf[l.Filled:])
+	if !ok {
+		return false
+	}
+	if l.advance(n) {
+		c.target = nil
+		c.borrowBuffer()
+		c.deliver(nil)
+	}
+	return !c.closed
+}
+
+// receive reads into buf. ok is false if the connection has ended.
+func (c *epollConn) receive(buf []byte) (n int, ok bool) {
+	n, errno := c.read(buf)
+	switch {
+	case errno == unix.EAGAIN || errno == unix.EINTR:
+		c.readable = errno == unix.EINTR
+		return 0, true
+	case errno != 0:
+		c.close()
+		return 0, false
+	case n == 0:
+		c.readable, c.closing = false, true
+		c.flush()
+		return 0, false
+	}
+	// A short read has emptied the socket; more to come raises a new event. The
+	// end of the stream does not, if it was announced along with this.
+	c.readable = n == len(buf) || c.hangup
+	return n, true
+}
+
+// settle sends the output, and queues the connection again if it has unread input.
+func (c *epollConn) flushAndRequeue() {
+	c.flush()
+	if c.closed {
+		return
+	}
+	if c.hangup && c.paused && c.CloseOnHangup {
+		c.close()
+		return
+	}
+	if !c.inputBlocked(0) {
+		c.resume()
+	}
+}
+
+// resume implements connDriver.
+func (c *epollConn) resume() {
+	if c.unprocessed || c.readable {
+		c.requeue()
+	}
+}
+
+// later makes the loop go on with the connection in its next turn.
+func (c *epollConn) requeue() {
+	if !c.queued && !c.closed {
+		c.queued = true
+		c.loop.pending.add(c)
+	}
+}
+
+// borrowBuffer implements connDriver: one connection at a time uses the shared buffer.
+func (c *epollConn) borrowBuffer() {
+	if !c.ownsBuf && cap(c.W.Buf) == 0 {
+		c.W.Buf, c.loop.writeBuf = c.loop.writeBuf[:0], nil
+	}
+}
+
+// flush implements connDriver.
+func (c *epollConn) flush() {
+	if c.closed {
+		return
+	}
+	if c.dependsOnLog() {
+		c.gateOutput()
+	}
+	sent := 0
+	for sent < len(c.W.Buf) {
+		if sent >= maxWritePerIteration && (c.ownsBuf || len(c.W.Buf) > 2*maxWritePerIteration) { // to send a short rest costs less than to copy it
+			c.requeue()
+			break
+		}
+		n, errno := c.write(c.W.Buf[sent:min(sent+maxWritePerIteration, len(c.W.Buf))])
+		if errno == unix.EINTR {
+			continue
+		}
+		if errno == unix.EAGAIN {
+			break
+		}
+		if errno != 0 {
+			c.close()
+			return
+		}
+		sent += n
+	}
+	wasFull := c.ownsBuf && len(c.W.Buf) >= SoftOutputLimit
+	c.consumeOutput(sent)
+	if len(c.W.Buf) == 0 && c.held == nil && c.closing {
+		c.discardInput()
+		c.close()
+		return
+	}
+	if wasFull && !c.inputBlocked(0) {
+		c.resume()
+	}
+}
+
+// sent removes n bytes of output. The rest moves to a buffer of the connection's own, where the
+// sent part stays until the buffer grows: so a long output is not copied at every step.
+func (c *epollConn) consumeOutput(n int) {
+	rest := c.W.Buf[n:]
+	switch {
+	case len(rest) == 0:
+		c.returnBuffer()
+	case !c.ownsBuf && cap(c.W.Buf) > maxRetainedWriteBuf && len(rest) > cap(c.W.Buf)/4:
+		c.W.Buf, c.ownsBuf = rest, true // the loop would not keep it
+	case !c.ownsBuf:
+		own := append([]byte(nil), rest...)
+		c.returnBuffer()
+		c.W.Buf, c.ownsBuf = own, true
+	default:
+		c.W.Buf = rest
+	}
+	c.updateUnsent(0)
+}
+
+// returnBuffer returns a borrowed buffer to the loop.
+func (c *epollConn) returnBuffer() {
+	if !c.ownsBuf && cap(c.W.Buf) <= maxRetainedWriteBuf && cap(c.W.Buf) > cap(c.loop.writeBuf) {
+		c.loop.writeBuf = c.W.Buf[:0]
+	}
+	c.W.Buf, c.ownsBuf = nil, false
+}
+
+// discard reads what is left in the socket.
+func (c *epollConn) discardInput() {
+	for left := maxDiscard; left > 0 && c.readable; left -= len(c.loop.readBuf) {
+		n, errno := rawRead(c.sock, c.loop.readBuf)
+		c.readable = errno == 0 && n == len(c.loop.readBuf)
+	}
+}
+
+// shut implements connDriver.
+func (c *epollConn) close() {
+	if c.closed {
+		return
+	}
+	c.closed = true
+	c.loop.remove(c)
+	if c.tls != nil {
+		_ = c.tls.tls.CloseWrite() // tells the client that nothing was cut off, if the socket still takes that
+	}
+	unix.Close(c.sock)
+	c.returnBuffer()
+	c.dropHeld()
+	c.updateUnsent(0)
+	c.in, c.target, c.unprocessed = nil, nil, false
+	if c.session != nil {
+		c.session.Closed()
+	}
+}
+
+// detach implements connDriver.
+func (c *epollConn) detach() (net.Conn, error) {
+	defer c.close()
+	fd, err := unix.FcntlInt(uintptr(c.sock), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	// Both descriptors are of one socket, of which the loop must not hear any more. It is not watched yet while it opens.
+	_ = unix.EpollCtl(c.loop.epfd, unix.EPOLL_CTL_DEL, c.sock, nil)
+	f := os.NewFile(uintptr(fd), "")
+	defer f.Close()
+	sock, err := net.FileConn(f)
+	if tls := c.tls; tls != nil && err == nil {
+		c.tls = nil
+		return tls.rebind(sock)
+	}
+	return sock, err
+}
+
+// rawRead and rawWrite do not tell the runtime of their system calls, as the sockets never block. Unlike read and write,
+// these calls do not go through the kernel's layer of files.
+func rawRead(fd int, b []byte) (int, unix.Errno) {
+	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), 0, 0, 0)
+	return int(n), errno
+}
+
+func rawWrite(fd int, b []byte) (int, unix.Errno) {
+	n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.MSG_NOSIGNAL, 0, 0)
+	return int(n), errno
+}

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package eventloop
+
+// openFiles cannot be counted here.
+func openFiles() int { return 0 }

@@ -1,0 +1,114 @@
+package eventloop
+
+import (
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/shard/changelog"
+)
+
+// flooded is a node whose log does not become safe, with clients that send for as long as they are read.
+type flooded struct {
+	log *changelog.Log
+	// writes makes all input a record, with one byte of output. Else all input is output.
+	writes bool
+	taken  atomic.Int64 // bytes of input
+}
+
+type flooder struct {
+	*flooded
+	c *Conn
+}
+
+func (f flooder) Data(in []byte) int {
+	out := in
+	if f.writes {
+		f.log.Prepare(changelog.Saga{}, in)
+		out = in[:1]
+	}
+	f.c.W.Buf, f.c.W.After = append(f.c.W.Buf, out...), f.log.Last()
+	f.taken.Add(int64(len(in)))
+	return len(in)
+}
+
+func (flooder) Closed() {}
+
+// TestGateLimits: while the log does not become safe, the output that waits and the records that are not safe stay under their limits.
+// Once it is safe all clients are read again.
+func TestGateLimits(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		clients, each int
+		writes        bool
+		limit         int
+	}{
+		{"output of a client", 1, 8 * SoftOutputLimit, false, SoftOutputLimit},
+		{"output of all", 100, SoftOutputLimit, false, maxHeld},
+		{"records", 2, maxHeld * 3 / 4, true, maxHeld},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			for _, portable := range []bool{false, true} {
+				f := &flooded{log: changelog.New(), writes: c.writes}
+				slow := f.log.AddReader(func(*changelog.Reader, []byte, uint64) {})
+				f.log.RewriteCommit(changelog.Saga{})
+				done := f.flood(t, portable, c.clients, c.each)
+				f.await(t, c.limit*9/10)
+				for before := int64(0); before != f.taken.Load(); time.Sleep(100 * time.Millisecond) {
+					before = f.taken.Load()
+				}
+				if most := int64(c.limit + 2*c.clients*ReadBufferSize); f.taken.Load() > most {
+					t.Errorf("portable %v: %d bytes were taken, more than %d", portable, f.taken.Load(), most)
+				}
+				slow.Close()
+				f.await(t, c.clients*c.each)
+				done()
+			}
+		})
+	}
+}
+
+// await waits until so many bytes were taken.
+func (f *flooded) await(t *testing.T, bytes int) {
+	t.Helper()
+	for end := time.Now().Add(patience); f.taken.Load() < int64(bytes); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("only %d bytes of %d were taken", f.taken.Load(), bytes)
+		}
+	}
+}
+
+// flood starts the node and its clients, and returns what ends them.
+func (f *flooded) flood(t *testing.T, portable bool, clients, each int) (done func()) {
+	d, err := New(Options{Loops: 2, Portable: portable, Log: f.log}, &house{t: t}, keepAlive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Serve(l.(*net.TCPListener), func(c *Conn, _ any) Session { return flooder{f, c} }); err != nil {
+		t.Fatal(err)
+	}
+	var all sync.WaitGroup
+	input := make([]byte, each)
+	for range clients {
+		conn, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		all.Go(func() { _, _ = conn.Write(input) }) // await notices what does not arrive
+		all.Go(func() {
+			_, _ = io.Copy(io.Discard, conn)
+			_ = conn.Close()
+		})
+	}
+	return func() {
+		d.Close()
+		all.Wait()
+	}
+}

@@ -1,0 +1,56 @@
+package eventloop
+
+import (
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/shard/changelog"
+)
+
+// neverSafe answers everything with what is never safe.
+type neverSafe struct{ c *Conn }
+
+func (u neverSafe) Data(in []byte) int {
+	u.c.W.Buf, u.c.W.After = append(u.c.W.Buf, in...), 1
+	return len(in)
+}
+
+func (neverSafe) Closed() {}
+
+// TestGiveUp: a client whose reply can never leave hears that at last.
+func TestGiveUp(t *testing.T) {
+	for _, portable := range []bool{false, true} {
+		d, err := New(Options{Loops: 2, Portable: portable, Log: changelog.New()}, &house{t: t}, keepAlive)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(d.Close)
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := d.Serve(l.(*net.TCPListener), func(c *Conn, _ any) Session { return neverSafe{c} }); err != nil {
+			t.Fatal(err)
+		}
+		conn, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, err := conn.Write([]byte("x")); err != nil {
+			t.Fatal(err)
+		}
+		b := make([]byte, 1)
+		_ = conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+		if n, err := conn.Read(b); n != 0 || err == io.EOF {
+			t.Errorf("portable %v: it has answered %d bytes, or ended: %v", portable, n, err)
+		}
+		d.CloseHeldConns()
+		_ = conn.SetReadDeadline(time.Now().Add(patience))
+		if n, err := conn.Read(b); n != 0 || err != io.EOF {
+			t.Errorf("portable %v: %d bytes, %v", portable, n, err)
+		}
+	}
+}

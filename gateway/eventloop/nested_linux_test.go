@@ -1,0 +1,81 @@
+package eventloop
+
+import (
+	"bufio"
+	"net"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// tells answers each line with whose goroutine has read it.
+type tells struct {
+	c     *Conn
+	outer *atomic.Int64 // the thread of the outer loop's loop
+}
+
+func (v tells) Closed() {}
+
+func (v tells) Data(in []byte) int {
+	n := strings.LastIndexByte(string(in), '\n') + 1
+	for range strings.Count(string(in), "\n") {
+		v.c.W.Raw([]byte(map[bool]string{true: "outer\n", false: "own\n"}[int64(unix.Gettid()) == v.outer.Load()]))
+	}
+	return n
+}
+
+// A nested loop is served whatever its outer loop does, and by the outer loop whenever that can.
+func TestNested(t *testing.T) {
+	outer, err := NewEpoll(Options{Loops: 1}, &house{}, keepAlive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var thread atomic.Int64
+	var slow atomic.Bool
+	outer.loops[0].post(func() { runtime.LockOSThread(); thread.Store(int64(unix.Gettid())) })
+	nested, err := NewEpoll(Options{Loops: 1, Outer: outer, NonBlocking: func() bool { return !slow.Load() }}, &house{}, keepAlive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nested.Close()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := nested.Serve(l, func(c *Conn, _ any) Session { return tells{c, &thread} }); err != nil {
+		t.Fatal(err)
+	}
+	c, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(patience))
+	in := bufio.NewReader(c)
+	until := func(text, want string) {
+		t.Helper()
+		for got := ""; got != want+"\n"; text = "" {
+			_, _ = c.Write([]byte(text + "\n"))
+			if got, err = in.ReadString('\n'); err != nil {
+				t.Fatalf("waiting for %s: %v", want, err)
+			}
+		}
+	}
+	until("", "outer")
+	held := make(chan struct{})
+	outer.loops[0].post(func() { <-held })
+	until("", "own")
+	close(held)
+	until("", "outer")
+	slow.Store(true)
+	until("", "own")
+	slow.Store(false)
+	until(strings.Repeat("x", 16*ReadBufferSize), "outer")
+	time.Sleep(5 * outerStallTimeout) // so that the nested loop's goroutine is parked
+	outer.Close()
+	until("", "own")
+}

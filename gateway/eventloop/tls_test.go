@@ -1,0 +1,81 @@
+package eventloop
+
+import (
+	"bufio"
+	"crypto/tls"
+	"net"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/transport"
+)
+
+// withTLS is the name of the driver whose clients speak TLS.
+const withTLS = "epoll with TLS"
+
+// withListener is a driver that closes a listener with itself.
+type withListener struct {
+	Driver
+	l net.Listener
+}
+
+func (d withListener) Close() {
+	d.l.Close()
+	d.Driver.Close()
+}
+
+func tlsServer(t *testing.T, open Opener) TLSServer {
+	pair, _ := transport.NewAuthority("test")
+	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := &tls.Config{Certificates: []tls.Certificate{cert}}
+	return TLSServer{Config: func() *tls.Config { return config }, Open: open, OnError: func(string, error) {}}
+}
+
+func shakeHands(t *testing.T, sock net.Conn) net.Conn {
+	c := tls.Client(sock, &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}})
+	if err := c.Handshake(); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// dribble writes a byte at a time, and calls between after each.
+type dribble struct {
+	net.Conn
+	between func()
+}
+
+func (d *dribble) Write(b []byte) (int, error) {
+	for i := range b {
+		if _, err := d.Conn.Write(b[i : i+1]); err != nil {
+			return i, err
+		}
+		d.between()
+	}
+	return len(b), nil
+}
+
+// A record may arrive in any pieces. One that is cut off, or forged, ends the connection.
+func TestTLSRecordsInPieces(t *testing.T) {
+	each(t, func(t *testing.T, h *house) {
+		if h.secure == "" {
+			return
+		}
+		h.secure = ""
+		for _, last := range []string{"\x17\x03\x03\x00\x20half", "\x17\x03\x03\x00\x14forged, twenty bytes"} {
+			c := h.dial()
+			slow := &dribble{c.TCPConn, func() {}}
+			secure := shakeHands(t, slow)
+			c.in, c.out, slow.between = bufio.NewReader(secure), secure, func() { c.hold()() }
+			c.send("ewhole\n")
+			c.expect("whole")
+			before, release := h.closedCount(), c.hold()
+			c.TCPConn.Write([]byte(last))
+			c.CloseWrite()
+			release()
+			h.await("the session is closed", func() bool { return h.closedCount() > before })
+		}
+	})
+}

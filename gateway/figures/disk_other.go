@@ -1,6 +1,0 @@
-//go:build !linux && !darwin
-
-package figures
-
-// DiskUsed returns 0, as this system does not tell how full a disk is.
-func DiskUsed(string) float64 { return 0 }

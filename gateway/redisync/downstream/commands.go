@@ -1,0 +1,171 @@
+package downstream
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Commands are the commands that replicas send.
+var Commands = []session.Command{
+	{Spec: &psyncSpec, Run: psync},
+	{Spec: &replconfSpec, Run: replconf},
+	{Spec: &syncSpec, Run: psync},
+}
+
+var syncSpec = command.Spec{
+	Name:    "sync",
+	Number:  593,
+	Group:   command.GroupServer,
+	Since:   "1.0.0",
+	Summary: "Sends all keys of the cluster as an RDB file, and then each change",
+	Arity:   1,
+	Flags:   command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti,
+	Route:   command.RouteLocal,
+}
+
+var psyncSpec = command.Spec{
+	Name:    "psync",
+	Number:  594,
+	Group:   command.GroupServer,
+	Since:   "2.8.0",
+	Summary: "SYNC that can go on where a broken link has ended",
+	Arity:   -3,
+	Flags:   syncSpec.Flags,
+	Route:   command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "replicationid", Type: command.ArgString},
+		{Name: "offset", Type: command.ArgInteger},
+	},
+}
+
+var replconfSpec = command.Spec{
+	Name:       "replconf",
+	Number:     595,
+	Group:      command.GroupServer,
+	Since:      "3.0.0",
+	Summary:    "What a replica says of itself, and how far it is",
+	Complexity: "O(1)",
+	Arity:      -1,
+	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.AllowBusy,
+	Route:      command.RouteLocal,
+	SysCmd:     true,
+}
+
+// noStream is the replication ID of a replica that has followed no stream yet.
+const noStream = "?"
+
+const (
+	errFailover reply.Error = "ERR PSYNC FAILOVER is not supported: `troupe import switch` makes the cluster the master"
+	errNoMaster reply.Error = "NOMASTERLINK Can't SYNC while not connected with my master"
+)
+
+func exporterOf(s *session.Session) *Exporter { return s.Server.Downstreams.(*Exporter) }
+
+// psync is PSYNC and SYNC. The connection gets no replies from then on.
+func psync(s *session.Session, r *session.LocalCall) {
+	id, next, ok, acks := noStream, int64(0), true, len(r.Args) > 1
+	if acks {
+		id = string(r.Args[1])
+		next, ok = num.ParseInt(r.Args[2])
+	}
+	switch link, master := s.LinkCopy(), s.Server.Limits.Load().Upstream; {
+	case link.Role != session.RoleClient:
+	case !ok:
+		r.Out.Error(reply.ErrNotInteger)
+	case len(r.Args) > 3 && engine.IsKeyword(r.Args[3], "FAILOVER"):
+		r.Out.Error(s.Server.Suggest(errFailover))
+	case master != nil && master.EffectiveState(s.Server) != session.UpstreamUp:
+		r.Out.Error(errNoMaster)
+	default:
+		to, resumes := exporterOf(s).register(s, acks, id, next-1)
+		switch {
+		case resumes:
+			r.Out.Simple("CONTINUE")
+		case acks && to.stream == nil:
+			r.Out.Simple("FULLRESYNC " + newID() + " 0")
+		case acks:
+			r.Out.Simple("FULLRESYNC " + to.stream.id + " 0")
+		}
+		s.Replies.ProtectOutput()
+		s.Replies.Mode = session.ReplyOff
+		exporterOf(s).spawn(func() { to.serve(resumes, next-1) })
+	}
+}
+
+func replconf(s *session.Session, r *session.LocalCall) {
+	if len(r.Args)%2 == 0 {
+		r.Out.Error(reply.ErrSyntax)
+		return
+	}
+	link := s.LinkCopy()
+	for pair := range slices.Chunk(r.Args[1:], 2) {
+		switch {
+		case engine.IsKeyword(pair[0], "ACK"): // has no reply
+			exporterOf(s).acknowledge(s, pair[1])
+			return
+		case engine.IsKeyword(pair[0], "GETACK"): // neither
+			return
+		}
+		if why := configure(&link, pair[0], pair[1]); why != "" {
+			r.Out.Error(why)
+			return
+		}
+	}
+	s.Link = &link
+	r.Out.OK()
+}
+
+// maxHost is how many bytes the address that a replica announces may have.
+const maxHost = 255
+
+// configure sets an option of REPLCONF, or returns why not.
+func configure(link *session.ReplicationLink, option, value []byte) reply.Error {
+	switch name := strings.ToLower(string(option)); name {
+	case "capa":
+	case "ip-address":
+		if len(value) > maxHost {
+			return reply.Error(fmt.Sprintf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value)))
+		}
+		link.Host = reply.Text(value)
+	case "listening-port", "rdb-only":
+		switch n, ok := num.ParseInt(value); {
+		case !ok:
+			return reply.ErrNotInteger
+		case name == "listening-port":
+			link.Port = int(n)
+		case n != 0 && n != 1:
+			return "ERR value is out of range, value must between 0 and 1"
+		default:
+			link.RDBOnly = n == 1
+		}
+	case "rdb-filter-only":
+		for _, filter := range bytes.Fields(value) {
+			if !engine.IsKeyword(filter, "FUNCTIONS") {
+				return reply.Error("ERR Unsupported rdb-filter-only option: " + reply.Text(filter))
+			}
+		}
+		link.NoKeys = true
+	default:
+		return reply.Error("ERR Unrecognized REPLCONF option: " + reply.Text(option))
+	}
+	return ""
+}
+
+func (x *Exporter) acknowledge(s *session.Session, text []byte) {
+	x.mu.Lock()
+	r := x.followers[s.ID]
+	x.mu.Unlock()
+	if offset, ok := num.ParseInt(text); ok && r != nil && r.stream != nil {
+		r.lastAck.Store(time.Now().UnixMilli())
+		r.stream.acknowledge(offset, true)
+	}
+}

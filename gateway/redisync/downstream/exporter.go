@@ -1,0 +1,116 @@
+package downstream
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
+)
+
+// Exporter serves the downstream Redis servers that are connected to this node.
+type Exporter struct {
+	srv       *session.Server
+	log       *slog.Logger
+	snapshots *snapshot.Service
+	ctx       context.Context // ends with the node
+	cancel    context.CancelFunc
+	running   sync.WaitGroup
+
+	mu        sync.Mutex
+	streams   map[string]*stream   // by replication ID
+	followers map[uint64]*follower // by the IDs of their sessions
+	counts    session.SyncCounts
+}
+
+// New returns the Exporter of a server. Stop must follow.
+func New(srv *session.Server, log *slog.Logger, snapshots *snapshot.Service) *Exporter {
+	x := &Exporter{
+		srv: srv, log: log, snapshots: snapshots,
+		streams: map[string]*stream{}, followers: map[uint64]*follower{},
+	}
+	x.ctx, x.cancel = context.WithCancel(context.Background())
+	srv.Downstreams = x
+	return x
+}
+
+// Stop ends all snapshots and streams. The shards must still run.
+func (x *Exporter) Stop() {
+	x.mu.Lock()
+	x.cancel()
+	x.mu.Unlock()
+	x.running.Wait()
+}
+
+// spawn runs f on a goroutine that Stop waits for, unless the node ends.
+func (x *Exporter) spawn(f func()) (ok bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if ok = x.ctx.Err() == nil; ok {
+		x.running.Go(f)
+	}
+	return ok
+}
+
+// attached returns the replicas that follow a stream, the oldest first.
+func (x *Exporter) streamingFollowers() (all []*follower) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(x.followers)) {
+		if r := x.followers[id]; r.stream != nil {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// Status implements session.Replicas.
+func (x *Exporter) Status() (all []session.DownstreamStatus, counts session.SyncCounts) {
+	for _, r := range x.streamingFollowers() {
+		all = append(all, r.status())
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return all, x.counts
+}
+
+// BufferedBytes implements session.Replicas.
+func (x *Exporter) BufferedBytes() (n int64) {
+	x.mu.Lock()
+	streams := slices.Collect(maps.Values(x.streams))
+	x.mu.Unlock()
+	for _, s := range streams {
+		s.mu.Lock()
+		n += int64(cap(s.backlog))
+		s.mu.Unlock()
+	}
+	return n
+}
+
+// Acknowledged implements session.Replicas.
+func (x *Exporter) Acknowledged() (count func() int) {
+	var checks []func() bool
+	for _, r := range x.streamingFollowers() {
+		if r.acks {
+			checks = append(checks, r.stream.requestAck())
+		}
+	}
+	return func() (n int) {
+		for _, acked := range checks {
+			if acked() {
+				n++
+			}
+		}
+		return n
+	}
+}
+
+// newID returns 40 random hexadecimal digits.
+func newID() string {
+	return fmt.Sprintf("%016x%016x%08x", rand.Uint64(), rand.Uint64(), rand.Uint32())
+}

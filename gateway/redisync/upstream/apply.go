@@ -1,0 +1,181 @@
+package upstream
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/troupedb/troupe/gateway/resp"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// applier has a session of this node carry out commands of a master. It keeps the selected database while links come and go.
+type applier struct {
+	job           *job
+	conn          net.Conn
+	replies       *bufio.Reader
+	stopAutoClose func() bool
+	// missingDB is the database that the source has selected if Troupe does not have it, and otherwise 0.
+	missingDB int64
+}
+
+// newApplier opens a session, which CLIENT LIST shows with this address. Commands that were sent run to their end when the job
+// stops, so that none comes after a client's write.
+func newApplier(j *job, addr string) (*applier, error) {
+	c, err := j.Connect(j.Server.UpstreamOpener(addr))
+	if err != nil {
+		return nil, err
+	}
+	forget := context.AfterFunc(j.Importer.ctx, func() { c.Close() })
+	return &applier{job: j, conn: c, replies: bufio.NewReader(c), stopAutoClose: forget}, nil
+}
+
+func (a *applier) close() {
+	a.stopAutoClose()
+	a.conn.Close()
+}
+
+// do carries out one command.
+func (a *applier) do(name string, args ...[]byte) error {
+	return a.run(feed.AppendCommand(nil, name, args...), 1, false)
+}
+
+// selectDB selects the database in which the source's next commands run.
+func (a *applier) selectDB(db int64) error {
+	if db >= keyspace.Databases {
+		a.missingDB = db
+		return nil
+	}
+	a.missingDB = 0
+	return a.do("SELECT", num.AppendInt(nil, db))
+}
+
+// apply carries out a part of a batch. If that has transactions it is one as a whole: a session runs one transaction at a time,
+// and each takes round trips between nodes, so many small ones could not keep up with a master.
+func (a *applier) apply(b *batch, from, to boundary) error {
+	n := to.commands - from.commands
+	if n == 0 {
+		return nil
+	}
+	err := a.run(b.text[from.text:to.text], n, to.transactions > from.transactions)
+	if err == nil {
+		a.job.updateStatus(func(s *Status) { s.Applied += int64(n) })
+	}
+	var failed fatalError
+	var why reply.Error
+	if errors.As(err, &failed) && errors.As(failed.error, &why) && isGenericError(why) {
+		if strings.Contains(string(why), "DB index is out of range") { // MOVE, COPY or SWAPDB
+			return fatalError{fmt.Errorf("%w: %s", err, databaseAdvice)}
+		}
+		return fatalError{fmt.Errorf("%w; it may have an option that is newer than Redis 7.0: %s", err, a.advice())}
+	}
+	return err
+}
+
+// isGenericError reports whether an error has the code ERR, as all errors about a command's arguments do.
+func isGenericError(why reply.Error) bool {
+	return strings.HasPrefix(strings.TrimPrefix(string(why), execAbortPrefix), "ERR ")
+}
+
+const execAbortPrefix = "EXECABORT Transaction discarded because of: "
+
+// advice tells the user what to do about a command that Troupe cannot execute.
+func (a *applier) advice() string {
+	if a.job.upload != nil {
+		return "run BGREWRITEAOF at the source and import the rewritten AOF, or import its RDB file instead"
+	}
+	return "change the source's clients to use only the commands and options of Redis 7.0, and import again"
+}
+
+// run carries out n commands, perhaps as a transaction, and returns the first error.
+func (a *applier) run(commands []byte, n int, transaction bool) error {
+	text := net.Buffers{commands}
+	if transaction {
+		text = net.Buffers{feed.AppendCommand(nil, "MULTI"), commands, feed.AppendCommand(nil, "EXEC")}
+	}
+	var writing sync.WaitGroup // a session does not read while its replies are not read
+	writing.Go(func() { _, _ = text.WriteTo(a.conn) })
+	defer writing.Wait()
+	each := func(i int) string { return describeCommand(commands, i) }
+	if !transaction {
+		return a.readReplies(n, each)
+	}
+	all := func(int) string { return "a transaction" }
+	queued := cmp.Or(a.readReplies(1, all), a.readReplies(n, each))
+	if head, _ := a.replies.Peek(1); string(head) != "*" {
+		return cmp.Or(queued, a.readReplies(1, all))
+	}
+	_, _ = readLine(a.replies) // if it fails, so does the next read
+	return a.readReplies(n, each)
+}
+
+// read reads n replies, and returns the first error. what names the command of a reply.
+func (a *applier) readReplies(n int, what func(i int) string) (first error) {
+	for i := range n {
+		switch err := readReply(a.replies, nil); {
+		case err == nil:
+		case !isErrorReply(err):
+			a.conn.Close()
+			return cmp.Or(first, fmt.Errorf("the session for the source's commands has ended: %w", err))
+		case first == nil:
+			first = classifyError(fmt.Errorf("%s has failed here: %w", what(i), err))
+		}
+	}
+	return first
+}
+
+// describe returns the first words of command i.
+func describeCommand(commands []byte, i int) string {
+	var p resp.Parser
+	limits := resp.DefaultLimits()
+	for ; ; i-- {
+		args, n, _ := p.Next(commands, &limits)
+		if i == 0 {
+			return fmt.Sprintf("%.80q", bytes.Join(args[:min(len(args), 2)], []byte{' '}))
+		}
+		commands = commands[n:]
+	}
+}
+
+// passing are the codes of errors that tell of the cluster's present state, not of the command.
+var transientErrors = []string{"BUSY", "CLUSTERDOWN", "LOADING", "NOREPLICAS", "TRYAGAIN", "UNKNOWN"}
+
+// judge makes an error fatal that wraps an error reply of this cluster, unless that may pass.
+func classifyError(err error) error {
+	var why reply.Error
+	if !errors.As(err, &why) {
+		return err
+	}
+	text := strings.TrimPrefix(string(why), execAbortPrefix)
+	if code, _, _ := strings.Cut(text, " "); slices.Contains(transientErrors, code) {
+		return err
+	}
+	return fatalError{err}
+}
+
+// control are the commands of a stream that write nothing by their own flags.
+var controlCommands = []string{"select", "multi", "exec", "function", "script", "xgroup"}
+
+// admits returns an error for a command that no master propagates. The session has all rights, and a source or a file is not
+// to change the cluster's settings or users.
+func (a *applier) checkAllowed(name []byte) (bool, error) {
+	switch info := a.job.Server.Table.Lookup(name); {
+	case info == nil:
+		return false, fatalError{fmt.Errorf("the source has used %.40q, a command that Troupe does not have: %s",
+			name, a.advice())}
+	case info.Flags&(command.Write|command.MayReplicate) == 0 && !slices.Contains(controlCommands, info.Name):
+		return false, fatalError{fmt.Errorf("the source has sent %.40q, which writes nothing: %s", name, a.advice())}
+	}
+	return true, nil
+}

@@ -1,0 +1,401 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
+)
+
+// A check reads every key from the source and from the cluster with ordinary client commands, so it shares no decoder
+// with the import that it checks. It reads large values in pages, which keeps the source responsive.
+//
+// The source keeps taking writes, so two reads can differ merely because they were made at different times. Such a
+// read is repeated exactly: the source answers it in a transaction that also reports the replication offset, and the
+// link waits at that offset while the cluster answers it.
+
+const (
+	// maxExamples is how many differing keys a check names, and maxDifferences after how many it stops.
+	maxExamples    = 10
+	maxDifferences = 1000
+	// checkBatch is how many probes share a round trip.
+	checkBatch = 500
+	// exactAttempts is how often an exact read must differ. One is not enough, because the read itself can make the
+	// source delete a key that has expired.
+	exactAttempts = 3
+	// checkTimeout is how long a check waits for a reply, or for a link to reach an offset.
+	checkTimeout = time.Minute
+	// holdLink is a limit that keeps a link where it is.
+	holdLink = -1
+)
+
+var errTooManyDifferences = errors.New("too many differences")
+
+// beginCheck begins a check, whose result the job's status will have.
+func (j *job) beginCheck() error {
+	a, err := j.reserve()
+	if err != nil {
+		return err
+	}
+	j.updateStatus(func(s *Status) { s.Check = &Check{} })
+	go func() {
+		c := &checker{attempt: a, slots: map[uint16]bool{}}
+		err := c.run()
+		if c.result.Partial = errors.Is(err, errTooManyDifferences); err != nil && !c.result.Partial {
+			c.result = Check{Problem: err.Error()}
+		}
+		c.result.Done, c.result.Slots = true, len(c.slots)
+		j.updateStatus(func(s *Status) {
+			s.Check = &c.result
+			j.busy.Unlock()
+		})
+	}()
+	return nil
+}
+
+// checker is a check in progress.
+type checker struct {
+	*attempt
+	local       *checkConn
+	sources     []*checkConn // in the order of the links
+	slotSources []int        // the index of the source that has each slot
+	relative    bool         // the source is older than Redis 7.0, and reports only the remaining time of an expiry
+	db          int
+	differing   map[string]bool // keys of db
+	slots       map[uint16]bool // that have differing keys
+	result      Check
+}
+
+func (c *checker) run() error {
+	ctx, cancel := context.WithCancel(c.ctx)
+	defer cancel() // closes the connections
+	if err := c.connect(ctx); err != nil {
+		return err
+	}
+	if err := c.compareLibraries(); err != nil {
+		return err
+	}
+	for c.db = 0; c.db < keyspace.Databases; c.db++ {
+		if err := c.compareDatabase(); err != nil {
+			return cmp.Or(context.Cause(c.ctx), err)
+		}
+	}
+	return nil
+}
+
+func (c *checker) connect(ctx context.Context) error {
+	conn, err := c.job.Connect(c.job.Server.UpstreamOpener("check:0"))
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	c.local, c.slotSources = &checkConn{client.NewConn(conn), "this cluster"}, slotSources(c.layout)
+	for _, l := range c.links {
+		s, err := c.dialer.dial(ctx, l.addr)
+		if err != nil {
+			return err
+		}
+		c.sources = append(c.sources, &checkConn{client.NewConn(s.socket), l.addr})
+	}
+	for _, to := range append([]*checkConn{c.local}, c.sources...) {
+		// Servers before Redis 7.2 refuse NO-TOUCH, and then the check counts as an access to each key.
+		replies, err := to.do(request{"CLIENT", "NO-TOUCH", "ON"}, request{"PEXPIRETIME", ""})
+		if err != nil {
+			return err
+		}
+		c.relative = c.relative || isUnknownCommand(replies[1])
+	}
+	return nil
+}
+
+// slotOwners returns for each slot the index of its master in a layout.
+func slotSources(layout string) []int {
+	owners := make([]int, slot.Count)
+	for i, line := range strings.Split(layout, "\n") {
+		_, ranges, _ := strings.Cut(line, " ")
+		for r := range strings.FieldsSeq(ranges) {
+			from, to, _ := strings.Cut(r, "-")
+			first, _ := strconv.ParseUint(from, 10, 16)
+			last, _ := strconv.ParseUint(cmp.Or(to, from), 10, 16)
+			for n := first; n <= min(last, slot.Count-1); n++ {
+				owners[n] = i
+			}
+		}
+	}
+	return owners
+}
+
+func (c *checker) compareLibraries() error {
+	return c.compare(0, []probe{{kind: probeLibraries}}, false)
+}
+
+func (c *checker) compareDatabase() error {
+	c.differing = map[string]bool{}
+	selectDB, exists := request{"SELECT", strconv.Itoa(c.db)}, true
+	if _, err := c.local.doOne(selectDB); err != nil {
+		return err
+	}
+	for i := 0; i < len(c.sources) && c.db > 0 && exists; i++ {
+		replies, err := c.sources[i].do(selectDB)
+		if err != nil {
+			return err
+		}
+		if exists = replies[0].Kind != client.Error; !exists && !hasErrorPrefix(replies[0], "ERR") {
+			return c.sources[i].failure(selectDB, replies[0])
+		}
+	}
+	for i := 0; i < len(c.sources) && exists; i++ {
+		err := c.sources[i].scan(func(keys []probe) error {
+			c.result.Keys += int64(len(keys))
+			c.job.updateStatus(func(s *Status) { s.Check = &Check{Keys: c.result.Keys} })
+			return c.compare(i, keys, true)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return c.local.scan(func(keys []probe) error { return c.findExtraKeys(keys, exists) })
+}
+
+// findExtraKeys reports those of the cluster's keys that the source lacks. exists says whether it has the database.
+func (c *checker) findExtraKeys(keys []probe, exists bool) error {
+	bySource := make([][]probe, len(c.sources))
+	for _, p := range keys {
+		if exists {
+			source := c.slotSources[slot.Of([]byte(p.key))]
+			bySource[source] = append(bySource[source], p)
+		} else if err := c.report(p, diffExtra); err != nil {
+			return err
+		}
+	}
+	for i, probes := range bySource {
+		if err := c.compare(i, probes, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compare runs probes against one source and the cluster. With deep it also runs the probes that follow from them.
+func (c *checker) compare(source int, queue []probe, deep bool) error {
+	for len(queue) > 0 {
+		batch := queue[:min(len(queue), checkBatch)]
+		queue = queue[len(batch):]
+		sourceReply, localReply, err := c.read(source, batch)
+		if err != nil {
+			return err
+		}
+		for i, p := range batch {
+			difference := p.difference(sourceReply[i], localReply[i], c.relative)
+			for try := 0; difference != "" && try < exactAttempts && !c.differing[p.key]; try++ {
+				if sourceReply[i], localReply[i], err = c.readExactly(source, p); err != nil {
+					return err
+				}
+				difference = p.difference(sourceReply[i], localReply[i], c.relative)
+			}
+			if difference != "" {
+				err = c.report(p, difference)
+			} else if deep {
+				queue = append(queue, p.next(sourceReply[i])...)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// read returns the replies of the source to each probe, and those of the cluster once it has caught up with them.
+func (c *checker) read(source int, batch []probe) (sourceReply, localReply [][]client.Value, err error) {
+	requests := make([][]request, len(batch), len(batch)+1)
+	for i, p := range batch {
+		requests[i] = p.sourceRequests(c.relative)
+	}
+	if sourceReply, err = c.sources[source].doGroups(append(requests, []request{infoReplication})); err != nil {
+		return nil, nil, err
+	}
+	offset, err := c.links[source].offsetIn(sourceReply[len(batch)][0])
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := c.links[source].waitForOffset(offset); err != nil {
+		return nil, nil, err
+	}
+	for i, p := range batch {
+		requests[i] = p.localRequests(sourceReply[i], c.relative)
+	}
+	localReply, err = c.local.doGroups(requests)
+	return sourceReply, localReply, err
+}
+
+var infoReplication = request{"INFO", "replication"}
+
+// readExactly returns the replies of both sides as of the same offset of the source's replication stream.
+func (c *checker) readExactly(source int, p probe) (sourceReply, localReply []client.Value, err error) {
+	l, from, requests := c.links[source], c.sources[source], p.sourceRequests(c.relative)
+	l.limit.Store(holdLink)
+	defer l.limit.Store(noLimit)
+	replies, err := from.do(slices.Concat([]request{{"MULTI"}, infoReplication}, requests, []request{{"EXEC"}})...)
+	if err != nil {
+		return nil, nil, err
+	}
+	result := replies[len(replies)-1]
+	if len(result.Elems) != 1+len(requests) {
+		return nil, nil, from.failure(request{"EXEC"}, result)
+	}
+	sourceReply = result.Elems[1:]
+	offset, err := l.offsetIn(result.Elems[0])
+	if err = cmp.Or(err, from.checkErrors(requests, sourceReply)); err != nil {
+		return nil, nil, err
+	}
+	l.limit.Store(offset)
+	if err := l.waitForOffset(offset); err != nil {
+		return nil, nil, err
+	}
+	groups, err := c.local.doGroups([][]request{p.localRequests(sourceReply, c.relative)})
+	if err != nil {
+		return nil, nil, err
+	}
+	return sourceReply, groups[0], nil
+}
+
+// offsetIn returns the offset in a reply to INFO replication, which must be about the stream that the link follows.
+func (l *masterLink) offsetIn(info client.Value) (int64, error) {
+	fields := parseInfo(string(info.Text))
+	if fields["master_replid"] != l.id.Load() {
+		return 0, errOtherStream
+	}
+	return strconv.ParseInt(fields["master_repl_offset"], 10, 64)
+}
+
+// reach waits until the link has applied the source's stream up to an offset.
+func (l *masterLink) waitForOffset(offset int64) error {
+	ctx, cancel := context.WithTimeoutCause(l.ctx, checkTimeout, errors.New("the cluster is too far behind the source"))
+	defer cancel()
+	return waitUntil(ctx, func() bool { return l.offset.Load() >= offset })
+}
+
+// report counts a key that differs.
+func (c *checker) report(p probe, difference string) error {
+	example := difference
+	if p.kind != probeLibraries {
+		if c.differing[p.key] {
+			return nil
+		}
+		in := slot.Of([]byte(p.key))
+		c.differing[p.key], c.slots[in] = true, true
+		example = fmt.Sprintf("%.100q (database %d, slot %d) %s", p.key, c.db, in, difference)
+	}
+	if c.result.Differences++; len(c.result.Examples) < maxExamples {
+		c.result.Examples = append(c.result.Examples, example)
+	}
+	if c.result.Differences >= maxDifferences {
+		return errTooManyDifferences
+	}
+	return nil
+}
+
+// request is a command with its arguments.
+type request []string
+
+// client is a connection of a check, to the source or to the cluster.
+type checkConn struct {
+	conn *client.Conn
+	name string
+}
+
+// do sends requests in a pipeline and returns their replies, including error replies.
+func (c *checkConn) do(requests ...request) (replies []client.Value, err error) {
+	var text []byte
+	for _, r := range requests {
+		text = fmt.Appendf(text, "*%d\r\n", len(r))
+		for _, arg := range r {
+			text = fmt.Appendf(text, "$%d\r\n%s\r\n", len(arg), arg)
+		}
+	}
+	var writing sync.WaitGroup                      // a server may stop reading while its replies are not read
+	writing.Go(func() { _ = c.conn.SendRaw(text) }) // if it fails, so does a read
+	defer writing.Wait()
+	replies = make([]client.Value, len(requests))
+	for i := range replies {
+		if replies[i], err = c.conn.Read(checkTimeout); err != nil {
+			c.conn.Close()
+			return nil, fmt.Errorf("cannot read the reply of %s to %s: %w", c.name, requests[i][0], err)
+		}
+	}
+	return replies, nil
+}
+
+// doGroups is like do, but groups the replies as the requests are, and fails at an unexpected error reply.
+func (c *checkConn) doGroups(groups [][]request) ([][]client.Value, error) {
+	all := slices.Concat(groups...)
+	replies, err := c.do(all...)
+	if err != nil {
+		return nil, err
+	}
+	grouped, rest := make([][]client.Value, len(groups)), replies
+	for i, g := range groups {
+		grouped[i], rest = rest[:len(g)], rest[len(g):]
+	}
+	return grouped, c.checkErrors(all, replies)
+}
+
+func (c *checkConn) doOne(r request) (client.Value, error) {
+	replies, err := c.doGroups([][]request{{r}})
+	if err != nil {
+		return client.Value{}, err
+	}
+	return replies[0][0], nil
+}
+
+// vet returns the first error reply that says nothing about the data, such as a missing permission.
+func (c *checkConn) checkErrors(requests []request, replies []client.Value) error {
+	for i, v := range replies {
+		aboutData := hasErrorPrefix(v, "WRONGTYPE") || hasErrorPrefix(v, "NOGROUP") ||
+			hasErrorPrefix(v, "ERR no such key") || requests[i][0] == "FUNCTION" && isUnknownCommand(v)
+		if v.Kind == client.Error && !aboutData {
+			return c.failure(requests[i], v)
+		}
+	}
+	return nil
+}
+
+func (c *checkConn) failure(r request, reply client.Value) error {
+	return fmt.Errorf("%s answers %s with: %.200s", c.name, r[0], reply.Text)
+}
+
+// scan calls f with a probe for each key of the selected database, a page at a time.
+func (c *checkConn) scan(f func([]probe) error) error {
+	for cursor := "0"; ; {
+		page, err := c.doOne(request{"SCAN", cursor, "COUNT", strconv.Itoa(checkBatch)})
+		if err != nil {
+			return err
+		}
+		if len(page.Elems) != 2 {
+			return c.failure(request{"SCAN"}, page)
+		}
+		var keys []probe
+		for _, key := range page.Elems[1].Elems {
+			keys = append(keys, probe{kind: probeKey, key: string(key.Text)})
+		}
+		if cursor, err = string(page.Elems[0].Text), f(keys); err != nil || cursor == "0" {
+			return err
+		}
+	}
+}
+
+func hasErrorPrefix(v client.Value, prefix string) bool {
+	return v.Kind == client.Error && strings.HasPrefix(string(v.Text), prefix)
+}
+
+func isUnknownCommand(v client.Value) bool { return hasErrorPrefix(v, "ERR unknown command") }

@@ -1,0 +1,162 @@
+package upstream
+
+import (
+	"encoding/json"
+	"math"
+	"net"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+)
+
+// Commands are the commands of this package. REPLICAOF concerns all nodes, so in a transaction it runs after the others.
+var Commands = []session.Command{
+	{Spec: &replicaofSpec, Run: replicaof, ForPeer: replyOK, Async: true},
+	{Spec: &slaveofSpec, Run: replicaof, ForPeer: replyOK, Async: true},
+	{Spec: &ImportSpec, Run: troupeImport},
+}
+
+// nothingHere is another node's part of REPLICAOF: the catalog tells it all.
+func replyOK(_ *session.Server, _ [][]byte, w *reply.Writer) { w.OK() }
+
+var replicaofSpec = command.Spec{
+	Name:       "replicaof",
+	Number:     597,
+	Group:      command.GroupServer,
+	Since:      "5.0.0",
+	Summary:    "Makes the whole cluster a replica of a Redis or a Redis Cluster, or a master again",
+	Complexity: "O(1)",
+	Arity:      3,
+	Flags:      command.Admin | command.NoScript | command.Stale | command.NoAsyncLoading,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{{Name: "args", Type: command.ArgOneOf, Args: []command.Arg{
+		{Name: "host-port", Type: command.ArgBlock, Args: []command.Arg{
+			{Name: "host", Type: command.ArgString},
+			{Name: "port", Type: command.ArgInteger},
+		}},
+		{Name: "no-one", Type: command.ArgBlock, Args: []command.Arg{
+			{Name: "no", Type: command.ArgPureToken, Token: "NO"},
+			{Name: "one", Type: command.ArgPureToken, Token: "ONE"},
+		}},
+	}}},
+}
+
+var slaveofSpec = func() command.Spec {
+	r := replicaofSpec
+	r.Name, r.Number, r.Since, r.Deprecated, r.ReplacedBy = "slaveof", 598, "1.0.0", "5.0.0", "`REPLICAOF`"
+	return r
+}()
+
+// ImportRow is TROUPE IMPORT. SLOWLOG leaves it out, as it waits for others.
+var ImportSpec = command.Spec{
+	Name:       "import",
+	Number:     599,
+	Group:      command.GroupServer,
+	Since:      "0.1.0",
+	Summary:    "Begins, shows, checks and ends an import: what `troupe import` says to a node",
+	Complexity: "O(1)",
+	Arity:      -3,
+	Flags:      command.Admin | command.NoScript | command.NoMulti | command.Stale | command.SkipSlowlog,
+	Route:      command.RouteLocal,
+	Args: []command.Arg{
+		{Name: "action", Type: command.ArgString},
+		{Name: "argument", Type: command.ArgString, Optional: true},
+	},
+}
+
+const (
+	errPort        reply.Error = "ERR Invalid master port"
+	errClusterPort reply.Error = "ERR REPLICAOF not allowed in cluster mode."
+	errSentinel    reply.Error = "ERR Sentinel cannot reconfigure this cluster, which handles its own failover."
+)
+
+func importerOf(s *session.Session) *Importer { return s.Server.Importer.(*Importer) }
+
+// sentinelName matches the name that Sentinel gives the connection on which it reconfigures a server.
+var sentinelName = regexp.MustCompile(`^sentinel-[0-9a-f]{8}-cmd$`)
+
+// requester describes a client for the log and for cluster events.
+func requester(s *session.Session) string { return "user " + s.User.Name + " at " + s.Conn.Remote }
+
+func replicaof(s *session.Session, r *session.LocalCall) {
+	im, requestedBy := importerOf(s), requester(s)
+	port, ok := num.ParseInt(r.Args[2])
+	u := &url.URL{Scheme: "redis", Host: net.JoinHostPort(reply.Text(r.Args[1]), string(r.Args[2]))}
+	switch m := im.master(); {
+	case s.Port.ClusterMode:
+		r.Out.Error(errClusterPort)
+	case sentinelName.MatchString(s.Name):
+		// Sentinel may know this address from a Redis server that had it before.
+		im.Log.Warn("refused REPLICAOF from Sentinel, run SENTINEL RESET or SENTINEL REMOVE there", "client", requestedBy)
+		r.Out.Error(errSentinel)
+	case engine.IsKeyword(r.Args[1], "NO") && engine.IsKeyword(r.Args[2], "ONE"):
+		runAsync(s, r, func() error { return im.setMaster("") }, (*reply.Writer).OK)
+	case !ok || port < 0 || port > math.MaxUint16:
+		r.Out.Error(errPort)
+	case m != nil && m.EffectiveState(s.Server) == session.UpstreamUp && m.Host == u.Hostname() && m.Port == int(port):
+		r.Out.Simple("OK Already connected to specified master")
+	default:
+		runAsync(s, r, func() error { return im.follow(u, requestedBy) }, (*reply.Writer).OK)
+	}
+}
+
+// later does work on a goroutine of its own, and then replies with its error, or by write.
+func runAsync(s *session.Session, r *session.LocalCall, work func() error, write func(*reply.Writer)) {
+	r.Async(s, func(done func(any)) { go func() { done(work()) }() }, func(r *session.LocalCall, result any) {
+		if err, failed := result.(error); failed {
+			text := strings.TrimPrefix(strings.Join(strings.Fields(err.Error()), " "), "ERR ")
+			r.Out.Error(s.Server.Suggest(reply.Error("ERR " + text)))
+		} else {
+			write(r.Out)
+		}
+	})
+}
+
+// troupeImport replies with a Status as JSON.
+func troupeImport(s *session.Session, r *session.LocalCall) {
+	im, action, args := importerOf(s), strings.ToLower(string(r.Args[2])), argbuf.Clone(r.Args[3:])
+	requestedBy := requester(s)
+	var text []byte
+	runAsync(s, r, func() error {
+		st, err := im.runAction(action, args, requestedBy)
+		if err == nil {
+			text, err = json.Marshal(st)
+		}
+		return err
+	}, func(w *reply.Writer) { w.Bulk(text) })
+}
+
+func (im *Importer) runAction(action string, args [][]byte, requestedBy string) (Status, error) {
+	switch {
+	case len(args) == 1 && action == "data":
+		return im.receive(args[0])
+	case len(args) == 1 && (action == "look" || action == "start"):
+		u, err := ParseURL(string(args[0]))
+		if err != nil {
+			return Status{}, err
+		}
+		v, err := newDialer(im.Server, u).inspect(im.ctx, nil)
+		if err != nil {
+			return Status{}, err
+		}
+		if action == "look" {
+			return Status{Phase: None, Source: v.Source}, nil
+		}
+		return Status{Phase: Connecting, Source: v.Source}, im.follow(u, requestedBy)
+	case len(args) > 0:
+	case action == "files":
+		return Status{Phase: Connecting}, im.follow(nil, requestedBy)
+	case action == opStop:
+		return Status{Phase: None}, im.setMaster("")
+	case action == opStatus, action == opCheck, action == opSwitch:
+		return im.callJobNode(action)
+	}
+	return Status{}, reply.ErrSyntax
+}

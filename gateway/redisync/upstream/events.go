@@ -1,0 +1,57 @@
+package upstream
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/troupedb/troupe/gateway/session"
+)
+
+// maxEvents is how many events wait for TakeEvents. Older ones are dropped.
+const maxEvents = 64
+
+// eventQueue holds the cluster events that the journal has not taken yet.
+type eventQueue struct {
+	mu      sync.Mutex
+	pending []string
+}
+
+func (q *eventQueue) add(format string, args ...any) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pending = append(q.pending[max(len(q.pending)-maxEvents+1, 0):], fmt.Sprintf(format, args...))
+}
+
+// TakeEvents implements session.Importer.
+func (im *Importer) TakeEvents() (events []string) {
+	im.events.mu.Lock()
+	defer im.events.mu.Unlock()
+	events, im.events.pending = im.events.pending, nil
+	return events
+}
+
+// announce logs a change of what the cluster follows, and records it as a cluster event. Every node does so, and no
+// data is removed before all nodes that are up have seen the loading state.
+func (im *Importer) announce(before, now *session.Upstream) {
+	if before != nil && (now == nil || now.ID != before.ID) {
+		if before.State == session.UpstreamLoading && before.URL != "" {
+			im.Log.Error("import ended while loading, the data is incomplete", "source", before.Address())
+			im.events.add("The import from %s ended while loading, so the data is incomplete", before.Address())
+		} else {
+			im.Log.Info("import ended", "source", before.Address())
+			im.events.add("The import from %s ended", before.Address())
+		}
+		before = nil
+	}
+	if now == nil {
+		return
+	}
+	if before == nil {
+		im.Log.Warn("import started, clients cannot write", "source", now.Address(), "requested_by", now.RequestedBy)
+		im.events.add("An import from %s started, requested by %s", now.Address(), now.RequestedBy)
+	}
+	if now.State == session.UpstreamLoading && (before == nil || before.State != session.UpstreamLoading) {
+		im.Log.Warn("replacing all data", "source", now.Address(), "requested_by", now.RequestedBy)
+		im.events.add("All data is being replaced by that of %s", now.Address())
+	}
+}

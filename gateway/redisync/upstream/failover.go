@@ -1,0 +1,307 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// A master that has been replaced by a failover may not know it yet, so its own role proves nothing. A switch therefore
+// also consults the Sentinels and the replicas. It blocks writes on each replica before it checks its role for the last
+// time, so a replica that is promoted later cannot accept writes that the cluster would never receive.
+
+const (
+	// maxKnownPeers is how many replicas, and how many Sentinels, an import remembers.
+	maxKnownPeers = 1024
+	// maxHelloBytes is the length of the longest Sentinel announcement that is parsed.
+	maxHelloBytes = 1024
+	// helloChannel is where each Sentinel announces the master every two seconds. The messages are replicated.
+	helloChannel = "__sentinel__:hello"
+	// helloTimeout is how long a switch waits for these announcements.
+	helloTimeout = 5 * time.Second
+	// replicaTimeout is how long a replica has to answer while the source's writes are paused.
+	replicaTimeout = 3 * time.Second
+)
+
+// topology is what an import has learned about the replicas and Sentinels of a source that is not a Redis Cluster.
+// Replicas are never forgotten, because a master stops listing a replica once that has been promoted.
+type failoverInfo struct {
+	mu       sync.Mutex
+	replicas []string
+	hellos   map[string]hello // the latest one of each Sentinel, by its address
+}
+
+// hello is an announcement of a Sentinel.
+type hello struct {
+	master   string
+	received time.Time
+}
+
+// addReplicas remembers replicas, and returns all known ones.
+func (t *failoverInfo) addReplicas(addrs []string) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, addr := range addrs {
+		if len(t.replicas) < maxKnownPeers && !slices.Contains(t.replicas, addr) {
+			t.replicas = append(t.replicas, addr)
+		}
+	}
+	return slices.Clone(t.replicas)
+}
+
+// observe records a command of the replication stream if it is an announcement of a Sentinel.
+func (t *failoverInfo) observe(args [][]byte) {
+	if len(args) != 3 || string(args[1]) != helloChannel || !engine.IsKeyword(args[0], "PUBLISH") ||
+		len(args[2]) > maxHelloBytes {
+		return
+	}
+	const host, port, masterHost, masterPort, fieldCount = 0, 1, 5, 6, 8
+	fields := strings.Split(string(args[2]), ",")
+	if len(fields) != fieldCount {
+		return
+	}
+	sentinel := net.JoinHostPort(fields[host], fields[port])
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.hellos == nil {
+		t.hellos = map[string]hello{}
+	}
+	if _, known := t.hellos[sentinel]; known || len(t.hellos) < maxKnownPeers {
+		t.hellos[sentinel] = hello{net.JoinHostPort(fields[masterHost], fields[masterPort]), time.Now()}
+	}
+}
+
+// announcements returns the latest announcement of each Sentinel that has sent one after the given time.
+func (t *failoverInfo) announcements(after time.Time) map[string]hello {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	found := maps.Clone(t.hellos)
+	maps.DeleteFunc(found, func(_ string, h hello) bool { return !h.received.After(after) })
+	return found
+}
+
+// listedReplicas returns the addresses of the replicas in a reply to INFO. Imports, which have port 0, are left out.
+func listedReplicas(info map[string]string) (addrs []string) {
+	for i := 0; info[fmt.Sprint("slave", i)] != ""; i++ {
+		fields := parsePairs(info[fmt.Sprint("slave", i)], ",")
+		if fields["port"] != "0" {
+			addrs = append(addrs, net.JoinHostPort(fields["ip"], fields["port"]))
+		}
+	}
+	return addrs
+}
+
+// parsePairs parses a list of name=value pairs.
+func parsePairs(text, separator string) map[string]string {
+	pairs := map[string]string{}
+	for pair := range strings.SplitSeq(text, separator) {
+		name, value, _ := strings.Cut(pair, "=")
+		pairs[name] = value
+	}
+	return pairs
+}
+
+// clusterReplicas returns the addresses of the replicas of a Redis Cluster node, including disconnected ones.
+func (s *sourceConn) clusterReplicas() (addrs []string, err error) {
+	const nodeID, address, master = 0, 1, 3 // columns of CLUSTER NODES
+	id, err := s.do("CLUSTER", "MYID")
+	if err != nil {
+		return nil, err
+	}
+	text, err := s.do("CLUSTER", "NODES")
+	for line := range strings.Lines(text) {
+		if columns := strings.Fields(line); len(columns) > master && columns[master] == id {
+			addrs = append(addrs, cmp.Or(nodeAddress(columns[address]), columns[nodeID]))
+		}
+	}
+	return addrs, err
+}
+
+// checkSentinels returns an error unless the Sentinels that monitor the master, if any, still name it as the master.
+func (m *sourceMaster) checkSentinels(ctx context.Context) error {
+	if m.link.layout != "" {
+		return nil
+	}
+	known, began := &m.link.job.failover, time.Now()
+	own := []string{m.addr, m.socket.RemoteAddr().String()}
+	clients, err := m.do("CLIENT", "LIST", "TYPE", "pubsub")
+	if err != nil && !isErrorReply(err) {
+		return err
+	}
+	connected := 0
+	for line := range strings.Lines(clients) {
+		fields := parsePairs(strings.TrimSpace(line), " ")
+		if strings.HasPrefix(fields["name"], "sentinel-") && strings.HasSuffix(fields["name"], "-pubsub") {
+			connected++
+			own = append(own, fields["laddr"])
+		}
+	}
+	expected := connected
+	if err != nil { // The user may not list clients, so any Sentinel that was heard before may be connected.
+		expected = len(known.announcements(time.Time{}))
+	}
+	wait, cancel := context.WithTimeout(ctx, helloTimeout)
+	defer cancel()
+	timedOut := waitUntil(wait, func() bool { return len(known.announcements(began)) >= expected }) != nil
+	if timedOut && connected > 0 && len(known.announcements(began)) == 0 {
+		return fmt.Errorf("no Sentinel has confirmed that %s is still the master: try again, or stop the Sentinels", m.addr)
+	}
+	replicas := known.addReplicas(nil)
+	for sentinel, h := range known.announcements(time.Time{}) {
+		m.monitored = true
+		// A Sentinel that has disconnected may have known this master under an address that is not in own.
+		if (h.received.After(began) || slices.Contains(replicas, h.master)) && !resolvesTo(ctx, h.master, own) {
+			return fmt.Errorf("%s is no longer the master, because the Sentinel at %s names %s: import again from "+
+				"there (if both addresses are the same server, stop the Sentinels and switch again)",
+				m.addr, sentinel, h.master)
+		}
+	}
+	return nil
+}
+
+// resolvesTo reports whether addr, which may have a host name, is one of the given addresses.
+func resolvesTo(ctx context.Context, addr string, addrs []string) bool {
+	if slices.Contains(addrs, addr) {
+		return true
+	}
+	host, port, _ := net.SplitHostPort(addr)
+	ips, _ := net.DefaultResolver.LookupHost(ctx, host) // A name that cannot be resolved matches nothing.
+	return slices.ContainsFunc(ips, func(ip string) bool { return slices.Contains(addrs, net.JoinHostPort(ip, port)) })
+}
+
+// oldReplica is a present or former replica of a master of the source during a switch.
+type sourceReplica struct {
+	addr        string
+	attached    bool        // the master lists it as connected
+	conn        *sourceConn // nil unless the server at addr is known to replicate the master
+	savedConfig []string    // its values of closing, once the switch has begun to change them
+	blocked     bool
+}
+
+// eachReplica calls f for all replicas of the master concurrently.
+func (m *sourceMaster) eachReplica(f func(*sourceReplica) error) error {
+	return concurrently(m.replicas, f)
+}
+
+// findReplicas connects to the master's replicas, and returns an error if one of them has been promoted.
+func (m *sourceMaster) findReplicas(ctx context.Context) error {
+	info, err := m.info("replication")
+	if err != nil {
+		return err
+	}
+	attached := listedReplicas(info)
+	var addrs []string
+	if m.link.layout == "" {
+		addrs = m.link.job.failover.addReplicas(attached)
+	} else if addrs, err = m.clusterReplicas(); err != nil {
+		return err
+	}
+	for _, addr := range addrs {
+		m.replicas = append(m.replicas, sourceReplica{addr: addr, attached: slices.Contains(attached, addr)})
+	}
+	return m.eachReplica(func(r *sourceReplica) error {
+		s, err := m.link.dialer.dial(ctx, r.addr)
+		if err != nil {
+			return nil // The result of the switch names the replica.
+		}
+		follows, err := m.checkReplica(r, s)
+		if follows {
+			r.conn, s.timeout = s, replicaTimeout
+		}
+		return err
+	})
+}
+
+// checkReplica reports whether s replicates the master, and returns an error if it shows that there was a failover.
+// Neither is the case if s does not answer, or if the replica's address leads to an unrelated server from here.
+func (m *sourceMaster) checkReplica(r *sourceReplica, s *sourceConn) (follows bool, failover error) {
+	info, err := s.info("replication")
+	if err != nil {
+		return false, nil
+	}
+	id, isMaster := m.link.id.Load(), info["role"] == "master"
+	switch {
+	case info["master_replid"] == id:
+		return !isMaster, nil
+	case isMaster && (info["master_replid2"] == id || !r.attached):
+		return false, fmt.Errorf("%s may no longer be the master, because its replica %s has been promoted: "+
+			"import again from the current master", m.addr, r.addr)
+	case info["master_replid2"] == id:
+		other := net.JoinHostPort(info["master_host"], info["master_port"])
+		return false, fmt.Errorf("%s may no longer be the master, because its replica %s now follows %s: "+
+			"import again from the current master", m.addr, r.addr, other)
+	}
+	return false, nil
+}
+
+// blockReplicas makes the replicas refuse writes if they are ever promoted, and checks that none has been so far.
+func (m *sourceMaster) blockReplicas() error {
+	return m.eachReplica(func(r *sourceReplica) error {
+		if r.conn == nil {
+			return nil
+		}
+		var err error
+		if r.savedConfig = r.conn.readWriteBlockConfig(); r.savedConfig != nil {
+			err = r.conn.setWriteBlockConfig(nil)
+		}
+		follows, failover := m.checkReplica(r, r.conn)
+		r.blocked = r.savedConfig != nil && err == nil && follows
+		return failover
+	})
+}
+
+// reopenReplicas undoes blockReplicas.
+func (m *sourceMaster) unblockReplicas() error {
+	return m.eachReplica(func(r *sourceReplica) error {
+		if r.savedConfig == nil {
+			return nil
+		}
+		s, err := m.link.dialer.dial(context.Background(), r.addr)
+		if err != nil {
+			return err
+		}
+		defer s.close()
+		return s.setWriteBlockConfig(r.savedConfig)
+	})
+}
+
+// reopenAll lets the master and its replicas accept writes again.
+func (m *sourceMaster) unblockAll() error { return errors.Join(m.unblockWrites(), m.unblockReplicas()) }
+
+// shutdownAdvice tells the user what could still make the source accept writes after a switch.
+func (all sourceMasters) shutdownAdvice() string {
+	var blocked, open []string
+	monitored := false
+	for _, m := range all {
+		monitored = monitored || m.monitored
+		for _, r := range m.replicas {
+			if r.blocked {
+				blocked = append(blocked, r.addr)
+			} else {
+				open = append(open, r.addr)
+			}
+		}
+	}
+	advice := ""
+	if len(blocked) > 0 {
+		advice += "\nIts replicas refuse writes too (min-replicas-to-write), even if they are promoted: " +
+			strings.Join(blocked, ", ") + "."
+	}
+	if len(open) > 0 {
+		advice += "\nWarning: writes could not be blocked on these replicas, so shut them down before their master: " +
+			strings.Join(open, ", ") + "."
+	}
+	if monitored {
+		advice += "\nStop the Sentinels first, before you shut down the source, or they will promote a replica."
+	}
+	return advice + "\nA restart of a source server lifts its write block, so do not let one start again."
+}

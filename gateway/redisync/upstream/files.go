@@ -1,0 +1,235 @@
+package upstream
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/rdb"
+)
+
+// uploadIdle is how long a client that sends files may be silent.
+const uploadIdleTimeout = time.Minute
+
+// loadPoll is how long a client that has sent all of its files waits for the job, before it is told how far that is.
+const loadPollInterval = 250 * time.Millisecond
+
+var errUploadTimeout = errors.New("the client that was sending files has gone")
+
+// maxFileList is how many bytes the list of files at the start of an upload may have.
+const maxFileList = 1 << 20
+
+// File describes one file of an upload.
+type File struct {
+	Name string `json:"name"`
+	Size int64  `json:"size"`
+	// MayBeEmpty is set for a part of a multi-part AOF, which has no commands if nothing was written in its time.
+	MayBeEmpty bool `json:"may_be_empty,omitempty"`
+}
+
+// upload is what a client sends: one line with a JSON array of File, and then the contents of those files.
+type upload struct {
+	ctx     context.Context
+	chunks  chan []byte // an empty one is the end
+	rest    []byte
+	ended   bool
+	sentAll atomic.Bool // the client has sent the end
+}
+
+// Read implements io.Reader.
+func (u *upload) Read(b []byte) (int, error) {
+	if len(u.rest) == 0 && !u.ended {
+		select {
+		case u.rest = <-u.chunks:
+			u.ended = len(u.rest) == 0
+		case <-time.After(uploadIdleTimeout):
+			return 0, errUploadTimeout
+		case <-u.ctx.Done():
+			return 0, context.Cause(u.ctx)
+		}
+	}
+	if u.ended {
+		return 0, io.EOF
+	}
+	n := copy(b, u.rest)
+	u.rest = u.rest[n:]
+	return n, nil
+}
+
+// receive gives the job the next bytes of its files. After the last, which are none, it waits for the job's end, but
+// at most for loadPoll. The client repeats that until the job is done.
+func (im *Importer) receive(chunk []byte) (Status, error) {
+	j, err := im.currentJob()
+	if err != nil {
+		j = im.job.Load() // it may have failed since the last bytes
+	}
+	if j == nil || j.upload == nil || len(chunk) > 0 && j.upload.sentAll.Load() {
+		return Status{}, errors.New("this node expects no files")
+	}
+	if len(chunk) > 0 || !j.upload.sentAll.Swap(true) {
+		select {
+		case j.upload.chunks <- chunk:
+		case <-j.done:
+		}
+	}
+	if len(chunk) == 0 {
+		select {
+		case <-j.done:
+		case <-time.After(loadPollInterval):
+		}
+	}
+	st := j.currentStatus()
+	if st.Phase == Failed {
+		return st, errors.New(st.Problem)
+	}
+	return st, nil
+}
+
+// readFiles replaces the cluster's keys by those of the upload, and opens the cluster again.
+func (j *job) readFiles() error {
+	err := j.replaceByUpload()
+	node := j.Importer.ctx // the job's own context ends with the setting
+	if inactiveErr := j.checkActive(node); inactiveErr != nil {
+		return cmp.Or(err, inactiveErr)
+	}
+	switch m := j.Importer.master(); {
+	case err == nil:
+	case m != nil && m.State == session.UpstreamLoading: // a part of the data must not pass for all of it
+		if failed := j.flushAll(nil); failed != nil {
+			return errors.Join(err, failed)
+		}
+		err = fmt.Errorf("%w; the cluster is empty now", err)
+	default:
+		err = fmt.Errorf("%w; the cluster's data is unchanged", err)
+	}
+	return errors.Join(err, j.setClusterSetting(node, config.Upstream, ""))
+}
+
+func (j *job) replaceByUpload() error {
+	to, err := newApplier(j, "files:0")
+	if err != nil {
+		return err
+	}
+	defer to.close()
+	files, err := newStagedData(j)
+	if err != nil {
+		return err
+	}
+	defer files.close()
+	if err := readUpload(to, files.record(j.upload), files.verify, func(*batch) error { return nil }); err != nil {
+		return err
+	}
+	loadRDB := func(in io.Reader) (*rdb.Summary, error) { return load(j.ctx, to, in, true) }
+	apply := func(b *batch) error {
+		if err := j.checkActive(j.ctx); err != nil {
+			return err
+		}
+		return to.apply(b, boundary{}, b.ends[len(b.ends)-1])
+	}
+	return j.replaceData(j.ctx, []*stagedData{files}, func() error { return readUpload(to, files.replay(), loadRDB, apply) })
+}
+
+// IsRDB tells by its first bytes whether a file is an RDB file, or an AOF that begins with one.
+func IsRDB(head []byte) bool {
+	return bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY"))
+}
+
+// readUpload passes each RDB file of an upload to readRDB, and then each batch of commands to apply.
+func readUpload(
+	to *applier, upload io.Reader, readRDB func(io.Reader) (*rdb.Summary, error), apply func(*batch) error,
+) error {
+	in := bufio.NewReaderSize(upload, maxFileList)
+	list, err := in.ReadSlice('\n')
+	var files []File
+	if err == nil {
+		err = json.Unmarshal(list, &files)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot read the list of files: %w", err)
+	}
+	r := uploadReader{to: to, readRDB: readRDB, apply: apply}
+	for i, f := range files {
+		content, before := &io.LimitedReader{R: in, N: f.Size}, r.snapshots+r.writes
+		err := r.readFile(content, i == len(files)-1)
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w", f.Name, err)
+		case content.N != 0:
+			return fmt.Errorf("%s became shorter while it was read", f.Name)
+		case r.snapshots+r.writes == before && !f.MayBeEmpty:
+			return fmt.Errorf("%s is neither an RDB file nor an AOF with a complete write", f.Name)
+		}
+	}
+	if r.snapshots+r.writes == 0 {
+		return errors.New("the files contain neither a snapshot nor a complete write")
+	}
+	if _, err := in.ReadByte(); err != io.EOF {
+		return cmp.Or(err, errors.New("the upload is longer than its files"))
+	}
+	return nil
+}
+
+// uploadReader reads the files of an upload, each on its own, so that no file can complete a command of another.
+type uploadReader struct {
+	to      *applier
+	readRDB func(io.Reader) (*rdb.Summary, error)
+	apply   func(*batch) error
+
+	snapshots, writes int // how many have been read so far
+}
+
+// readFile reads an RDB file or an AOF. As in Redis, only the last file may end within a command or a transaction.
+func (r *uploadReader) readFile(file io.Reader, last bool) error {
+	if err := r.to.selectDB(0); err != nil {
+		return err
+	}
+	in := bufio.NewReader(file)
+	for {
+		head, err := in.Peek(len("VALKEY"))
+		if err != nil && err != io.EOF {
+			return err
+		}
+		if !IsRDB(head) {
+			break
+		}
+		if r.writes > 0 {
+			return errors.New("a snapshot cannot follow the commands of an AOF")
+		}
+		sum, err := r.readRDB(in)
+		if err != nil {
+			return err
+		}
+		r.snapshots++
+		in = bufio.NewReader(io.MultiReader(bytes.NewReader(sum.Rest), in))
+	}
+	for commands := (&batchReader{in: in, filter: r.to.checkAllowed, missingDB: &r.to.missingDB}); ; {
+		b, err := commands.next()
+		if len(b.ends) > 0 {
+			r.writes += b.ends[len(b.ends)-1].writes
+			err = cmp.Or(r.apply(b), err)
+		}
+		switch {
+		case err == nil:
+		case err == io.EOF:
+			return nil
+		case err != io.ErrUnexpectedEOF:
+			return err
+		case !last:
+			return errors.New("the file ends within a command or a transaction, and it is not the last file")
+		case r.to.job.Server.Config.Value("aof-load-truncated") != "yes":
+			return errors.New("the file ends within a command or a transaction, and aof-load-truncated is no")
+		default:
+			r.to.job.updateStatus(func(s *Status) { s.Note = "The AOF ends within a command or a transaction, which was left out." })
+			return nil
+		}
+	}
+}

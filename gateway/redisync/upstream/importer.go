@@ -1,0 +1,200 @@
+package upstream
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/config"
+	"github.com/troupedb/troupe/gateway/eventloop"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
+)
+
+const (
+	// catalogWait is how long the catalog and the nodes have to take a setting: longer than an election takes.
+	catalogTimeout = 15 * time.Second
+	// rollbackWait is how long a request to stop waits for the node that runs the import to restore the previous data.
+	rollbackTimeout = 10 * time.Minute
+	// lookAgain is the pause between two looks at something that is about to happen.
+	pollInterval = time.Millisecond
+)
+
+// Node is what an Importer needs of its node.
+type Node struct {
+	Server    *session.Server
+	Snapshots *snapshot.Service
+	Log       *slog.Logger
+	// Connect returns a connection within the process, whose other end open opens.
+	Connect func(open eventloop.Opener) (net.Conn, error)
+}
+
+// Importer runs the job that the cluster's settings give its node, if any, and steers those of other nodes.
+type Importer struct {
+	Node
+	ctx        context.Context // ends with the node
+	cancel     context.CancelFunc
+	changed    chan struct{}
+	running    sync.WaitGroup
+	job        atomic.Pointer[job] // the last one
+	lastMaster *session.Upstream   // as of the last Changed
+	events     eventQueue
+}
+
+// New returns the Importer of a node whose streams to other nodes are not open yet. Stop must follow.
+func New(n Node) *Importer {
+	im := &Importer{Node: n, changed: make(chan struct{}, 1)}
+	im.ctx, im.cancel = context.WithCancel(context.Background())
+	n.Server.PeerNet.Listen(topic, im.handlePeerMessage)
+	n.Server.Importer = im
+	return im
+}
+
+// Start makes the Importer obey the settings, once the node serves.
+func (im *Importer) Start() {
+	im.running.Go(func() {
+		for im.ctx.Err() == nil {
+			im.reconcile()
+			select {
+			case <-im.changed:
+			case <-im.ctx.Done():
+			}
+		}
+	})
+}
+
+// Stop ends the job. The cluster's settings stay, so the node's next process begins it again.
+func (im *Importer) Stop() {
+	im.cancel()
+	im.running.Wait()
+}
+
+// Changed tells that settings have changed. It does not block, and calls must not overlap.
+func (im *Importer) Changed() {
+	m := im.master()
+	if m != nil && (im.lastMaster == nil || m.State == session.UpstreamLoading) {
+		im.Server.UnblockForImport()
+	}
+	im.announce(im.lastMaster, m)
+	im.lastMaster = m
+	select {
+	case im.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Offset implements session.Importer.
+func (im *Importer) Offset() (sum int64) {
+	if j := im.job.Load(); j != nil {
+		if a := j.attempt.Load(); a != nil {
+			for _, l := range a.links {
+				sum += l.offset.Load()
+			}
+		}
+	}
+	return sum
+}
+
+func (im *Importer) master() *session.Upstream { return im.Server.Limits.Load().Upstream }
+
+func (im *Importer) reconcile() {
+	m, j := im.master(), im.job.Load()
+	if j != nil {
+		if m != nil && m.ID == j.master.ID {
+			return
+		}
+		j.stop()
+	}
+	if m != nil && m.Node == im.Server.Env.Topology.Load().Self {
+		j = newJob(im, m)
+		im.job.Store(j)
+		im.running.Go(j.run)
+	}
+}
+
+// set changes a setting of the cluster, and returns when all nodes that are up obey it.
+func (im *Importer) setClusterSetting(ctx context.Context, name, value string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, catalogTimeout, errors.New("not all nodes answer: see `troupe cluster status`"))
+	defer cancel()
+	catalog, ok := im.Server.Cluster.(session.ClusterSettings)
+	if !ok {
+		return im.Server.Config.Adopt([]string{name, value})
+	}
+	if err := catalog.SetSettings(ctx, name, value); err != nil {
+		return err
+	}
+	lags := func(n topology.MemberNumber) bool {
+		_, err := im.callNode(ctx, n, peerRequest{What: opConfirmSetting, Name: name, Value: value})
+		return err != nil
+	}
+	return waitUntil(ctx, func() bool {
+		return im.Server.Config.Value(name) == value && !slices.ContainsFunc(im.Server.Peers(), lags)
+	})
+}
+
+// follow makes the cluster follow a source, in place of any other; nil: files that a client sends.
+// client describes who asked for it.
+func (im *Importer) follow(u *url.URL, requestedBy string) error {
+	d := im.Server.Env.Topology.Load()
+	if d.MixedVersions && slices.ContainsFunc(im.Server.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, replicaofSpec.Number) }) {
+		return saga.ErrUnsupported
+	}
+	m := session.Upstream{ID: nonce(), Node: d.Self, Host: "files", RequestedBy: requestedBy}
+	if u != nil {
+		m.URL, m.Host = u.String(), u.Hostname()
+		m.Port, _ = strconv.Atoi(u.Port()) // ParseURL has checked it
+	}
+	text, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	return im.setMaster(string(text))
+}
+
+// replace ends the present job, and then sets what the cluster follows; "": nothing.
+func (im *Importer) setMaster(master string) error {
+	if im.master() == nil && master == "" {
+		return nil
+	}
+	// A node that does not answer stops when it learns of the setting, or its lease ends. But one that is stopped while
+	// it loads restores the previous data first, which can take longer than a peer waits for an answer.
+	ctx, cancel := context.WithTimeout(im.ctx, rollbackTimeout)
+	defer cancel()
+	_ = waitUntil(ctx, func() bool {
+		_, err := im.callJobNode(opStop)
+		m := im.master()
+		return err == nil || m == nil || m.State != session.UpstreamLoading || m.Orphaned(im.Server) || im.Server.Fenced()
+	})
+	return im.setClusterSetting(im.ctx, config.Upstream, master)
+}
+
+// until waits until ready is true.
+func waitUntil(ctx context.Context, ready func() bool) error {
+	for !ready() {
+		if err := sleep(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
+}
+
+func nonce() string { return strconv.FormatUint(rand.Uint64(), 36) }

@@ -1,0 +1,131 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/troupedb/troupe/coordinator/saga"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/rdb"
+)
+
+const (
+	// loaders is how many shards take keys at the same time, and loaderQueue how many batches may wait for each.
+	loaders     = 8
+	loaderQueue = 4
+)
+
+// Programs are the commands of this package that run as sagas.
+var Programs = []saga.Command{{Spec: &bringSpec, Run: runBring, Dynamic: true}}
+
+// ~bring <shard> <operations> gives a shard keys of a snapshot. As a saga it finds the shard wherever that is, and the keys reach
+// the log and the copies as any change does.
+var bringSpec = command.Spec{
+	Name: "~bring", Number: 596, Group: command.GroupServer, Arity: 3,
+	Flags: command.Write | command.Internal, Route: command.RouteSaga,
+}
+
+func runBring(t *saga.Tx) {
+	index, _ := num.ParseInt(t.Args[1])
+	t.DoAndReply([]saga.Step{{Cmd: t.Find("~import"), Args: t.Args[1:], Shard: int(index)}})
+}
+
+// rdbOptions returns how snapshots are read for this cluster.
+func rdbOptions(srv *session.Server, take func(index int, ops []byte) ([]byte, error)) rdb.Options {
+	env := srv.Env
+	return rdb.Options{Config: env.Config.Load(), Now: time.Now().UnixMilli(), Shards: len(env.Shards), Shard: env.Slots.Shard, Emit: take}
+}
+
+// load adds the keys of a snapshot to the cluster and, with functions, its libraries. It selects the database in which the
+// commands behind the snapshot begin.
+func load(ctx context.Context, to *applier, in io.Reader, functions bool) (*rdb.Summary, error) {
+	sum, err := loadKeys(ctx, to.job, in, true)
+	if err == nil && functions {
+		err = to.addLibraries(sum.Libraries)
+	}
+	if err == nil {
+		db, _ := strconv.Atoi(sum.Properties["repl-stream-db"])
+		err = to.selectDB(int64(max(db, 0)))
+	}
+	return sum, fatalIfMalformed(err)
+}
+
+func (a *applier) addLibraries(codes []string) error {
+	if len(codes) == 0 {
+		return nil
+	}
+	return a.do("FUNCTION", []byte("RESTORE"), rdb.LibrariesPayload(codes), []byte("REPLACE"))
+}
+
+// loadKeys adds the keys of an RDB file to the cluster. If incoming is set, the keys are the source's: they count as
+// progress and must fit into maxmemory.
+func loadKeys(ctx context.Context, j *job, in io.Reader, incoming bool) (*rdb.Summary, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var queues [loaders]chan func() error // each shard's batches go through one, in their order
+	var all sync.WaitGroup
+	for i := range queues {
+		queues[i] = make(chan func() error, loaderQueue)
+		all.Go(func() {
+			for send := range queues[i] {
+				if err := send(); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	o := rdbOptions(j.Server, func(index int, ops []byte) ([]byte, error) {
+		queues[index%loaders] <- func() error { return sendOps(ctx, j, index, ops, incoming) }
+		return make([]byte, 0, len(ops)+len(ops)/8), context.Cause(ctx)
+	})
+	if incoming {
+		o.Progress = func(keys int) { j.updateStatus(func(s *Status) { s.Keys += int64(keys) }) }
+	}
+	sum, err := rdb.Read(in, o)
+	for _, q := range queues {
+		close(q)
+	}
+	all.Wait()
+	return sum, cmp.Or(context.Cause(ctx), err)
+}
+
+var errOutOfMemory = fatalError{errors.New("the keys do not fit into maxmemory: raise it, or add nodes, and import again")}
+
+// hasRoom reports whether the primary of a shard is below maxmemory. Nodes do not evict during an import.
+func hasHeadroom(srv *session.Server, shard int) bool {
+	if primary := srv.Env.Shards[shard].RemotePrimary(); primary != 0 {
+		return srv.HasMemory(primary)
+	}
+	return srv.CheckForwarded(command.DenyOOM) == ""
+}
+
+// give gives a shard operations. With mustFit it fails if the shard's node has reached maxmemory.
+func sendOps(ctx context.Context, j *job, index int, ops []byte, mustFit bool) error {
+	if err := j.checkActive(ctx); err != nil {
+		return err
+	}
+	srv := j.Server
+	if mustFit && !hasHeadroom(srv, index) {
+		return errOutOfMemory
+	}
+	if why := srv.CheckForwarded(command.Write); why != "" {
+		return classifyError(why)
+	}
+	if err := session.RunProgram(j.Importer.ctx, srv, bringSpec.Name, num.AppendInt(nil, int64(index)), ops); err != nil {
+		return classifyError(err)
+	}
+	log := srv.Env.Log
+	if log == nil {
+		return nil
+	}
+	last := log.Last() // as a client's reply would, the next batch waits for the disk and the copies
+	log.Flush()
+	return waitUntil(ctx, func() bool { return log.Committed() >= last })
+}

@@ -1,0 +1,349 @@
+package upstream
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupedb/troupe/gateway/client"
+)
+
+const (
+	// pageElements and pageBytes are how much of a collection and of a string one probe reads. A HyperLogLog fits into
+	// one page.
+	pageElements = 256
+	pageBytes    = 64 << 10
+	// expiryTolerance is by how many milliseconds two remaining times may differ, if the source has no PEXPIRETIME.
+	expiryTolerance = 5000
+)
+
+// The ways in which a key can differ.
+const (
+	diffMissing   = "is missing here"
+	diffExtra     = "is only here"
+	diffValue     = "has another value"
+	diffExpiry    = "expires at another time"
+	diffLibraries = "the libraries of functions differ"
+)
+
+// probeKind says what a probe reads.
+type probeKind int
+
+const (
+	probeKey probeKind = iota // the type and the expiry
+	probeString
+	probeList
+	probeSet
+	probeHash
+	probeSortedSet
+	probeStream // the counters and the consumer groups
+	probeEntries
+	probePending
+	probeLibraries
+)
+
+// probeKinds has the first probe of the value for each reply of TYPE. Any other type counts as a difference.
+var probeKinds = map[string]probeKind{
+	"string": probeString, "list": probeList, "set": probeSet, "hash": probeHash, "zset": probeSortedSet,
+	"stream": probeStream,
+}
+
+// probe is one bounded read of a key, whose results must agree between the source and the cluster.
+type probe struct {
+	kind  probeKind
+	key   string
+	group string // of probePending
+	// cursor is where the page begins in a hash, a set or a stream, and lastID where a stream ended at its first probe.
+	cursor, lastID string
+	// offset is where the page begins in a string, a list or a sorted set, and length how long that was at its first
+	// probe. Pages end at length and lastID, so that a check of a value that keeps growing ends too.
+	offset, length int64
+}
+
+func itoa(n int64) string { return strconv.FormatInt(n, 10) }
+
+// sourceRequests returns the commands that the source is sent. relative says that it lacks PEXPIRETIME.
+func (p probe) sourceRequests(relative bool) []request {
+	k, from, to, count := p.key, itoa(p.offset), itoa(p.offset+pageElements-1), itoa(pageElements)
+	switch p.kind {
+	case probeKey:
+		if relative {
+			return []request{{"TYPE", k}, {"PTTL", k}}
+		}
+		return []request{{"TYPE", k}, {"PEXPIRETIME", k}}
+	case probeString:
+		return []request{{"STRLEN", k}, {"GETRANGE", k, from, itoa(p.offset + pageBytes - 1)}}
+	case probeList:
+		return []request{{"LLEN", k}, {"LRANGE", k, from, to}}
+	case probeSortedSet:
+		return []request{{"ZCARD", k}, {"ZRANGE", k, from, to, "WITHSCORES"}}
+	case probeSet:
+		return []request{{"SCARD", k}, {"SSCAN", k, cmp.Or(p.cursor, "0"), "COUNT", count}}
+	case probeHash:
+		return []request{{"HLEN", k}, {"HSCAN", k, cmp.Or(p.cursor, "0"), "COUNT", count}}
+	case probeStream:
+		return []request{{"XINFO", "STREAM", k}, {"XINFO", "GROUPS", k}}
+	case probeEntries:
+		return []request{{"XRANGE", k, p.cursor, p.lastID, "COUNT", count}}
+	case probePending:
+		return []request{{"XPENDING", k, p.group, p.cursor, p.lastID, count}}
+	default:
+		return []request{{"FUNCTION", "LIST", "WITHCODE"}}
+	}
+}
+
+// localRequests returns the commands that the cluster is sent, given the source's replies. The order of a hash or a
+// set differs between servers, so the cluster is asked for the elements that the source has returned.
+func (p probe) localRequests(sourceReply []client.Value, relative bool) []request {
+	requests := p.sourceRequests(relative)
+	if p.kind != probeSet && p.kind != probeHash {
+		return requests
+	}
+	lookup, step := request{"SMISMEMBER", p.key}, 1
+	if p.kind == probeHash {
+		lookup[0], step = "HMGET", 2
+	}
+	page := element(sourceReply[1], 1).Elems
+	if len(page) == 0 {
+		return requests[:1]
+	}
+	for i := 0; i < len(page); i += step {
+		lookup = append(lookup, string(page[i].Text))
+	}
+	return []request{requests[0], lookup}
+}
+
+// difference says how the replies of the source and of the cluster differ, or returns "" if they agree.
+func (p probe) difference(sourceReply, localReply []client.Value, relative bool) string {
+	switch {
+	case p.kind == probeKey:
+		return keyDifference(sourceReply, localReply, relative)
+	case p.kind == probeLibraries:
+		if !slices.Equal(libraryCodes(sourceReply[0]), libraryCodes(localReply[0])) {
+			return diffLibraries
+		}
+	case sourceReply[0].Kind == client.Error || localReply[0].Kind == client.Error: // the key was replaced after its type was read
+		if sourceReply[0].Kind != localReply[0].Kind {
+			return diffValue
+		}
+	case !p.samePage(sourceReply, localReply):
+		return diffValue
+	}
+	return ""
+}
+
+func keyDifference(sourceReply, localReply []client.Value, relative bool) string {
+	sourceType, localType := string(sourceReply[0].Text), string(localReply[0].Text)
+	sourceExpiry, localExpiry := integer(sourceReply[1]), integer(localReply[1])
+	now, tolerance := time.Now().UnixMilli(), int64(0)
+	if relative {
+		now, tolerance = 0, expiryTolerance
+	}
+	_, known := probeKinds[sourceType]
+	switch {
+	case sourceType == "none" && (localType == "none" || localExpiry >= 0 && localExpiry <= now):
+		return "" // the source hides a key that has expired, and the cluster keeps it until the source deletes it
+	case sourceType == "none":
+		return diffExtra
+	case !known:
+		return fmt.Sprintf("has the type %.40q, which cannot be compared", sourceType)
+	case localType == "none":
+		return diffMissing
+	case sourceType != localType:
+		return diffValue
+	case (sourceExpiry < 0) != (localExpiry < 0) || max(sourceExpiry-localExpiry, localExpiry-sourceExpiry) > tolerance:
+		return diffExpiry
+	}
+	return ""
+}
+
+func (p probe) samePage(sourceReply, localReply []client.Value) bool {
+	switch p.kind {
+	case probeString:
+		return slices.EqualFunc(sourceReply, localReply, sameReply) || p.offset == 0 && sameHyperLogLog(sourceReply, localReply)
+	case probeSortedSet:
+		return sameReply(sourceReply[0], localReply[0]) && sameScores(sourceReply[1].Elems, localReply[1].Elems)
+	case probeSet, probeHash:
+		page := element(sourceReply[1], 1).Elems
+		return sameReply(sourceReply[0], localReply[0]) && (len(page) == 0 || p.hasAll(page, localReply[1].Elems))
+	case probeStream:
+		return sameFields(sourceReply[0], localReply[0], "length", "last-generated-id", "max-deleted-entry-id", "entries-added") &&
+			slices.EqualFunc(sourceReply[1].Elems, localReply[1].Elems, func(a, b client.Value) bool {
+				return sameFields(a, b, "name", "last-delivered-id", "pending")
+			})
+	case probePending: // Redis replicates neither the time nor the count of a repeated delivery
+		return slices.EqualFunc(sourceReply[0].Elems, localReply[0].Elems, func(a, b client.Value) bool {
+			return sameReply(element(a, 0), element(b, 0)) && sameReply(element(a, 1), element(b, 1))
+		})
+	default:
+		return slices.EqualFunc(sourceReply, localReply, sameReply)
+	}
+}
+
+// hasAll reports whether the reply to SMISMEMBER or HMGET confirms every element of a page of SSCAN or HSCAN.
+func (p probe) hasAll(page, found []client.Value) bool {
+	if p.kind == probeSet {
+		return len(found) == len(page) && !slices.ContainsFunc(found, func(v client.Value) bool { return integer(v) != 1 })
+	}
+	for i, v := range found {
+		if 2*i+1 >= len(page) || !sameReply(page[2*i+1], v) {
+			return false
+		}
+	}
+	return 2*len(found) == len(page)
+}
+
+// next returns the probes that follow from the source's replies.
+func (p probe) next(sourceReply []client.Value) []probe {
+	more := false
+	switch p.kind {
+	case probeKey:
+		p.kind, more = probeKinds[string(sourceReply[0].Text)]
+	case probeString, probeList, probeSortedSet:
+		step := int64(pageElements)
+		if p.kind == probeString {
+			step = pageBytes
+		}
+		p.offset, p.length = p.offset+step, cmp.Or(p.length, integer(sourceReply[0]))
+		more = p.offset < p.length
+	case probeSet, probeHash:
+		p.cursor = string(element(sourceReply[1], 0).Text)
+		more = p.cursor != "0" && p.cursor != ""
+	case probeStream:
+		return p.streamProbes(sourceReply)
+	case probeEntries, probePending:
+		if page := sourceReply[0].Elems; len(page) == pageElements {
+			p.cursor, more = nextID(string(element(page[len(page)-1], 0).Text))
+		}
+	}
+	if !more {
+		return nil
+	}
+	return []probe{p}
+}
+
+func (p probe) streamProbes(sourceReply []client.Value) []probe {
+	last, exists := fields(sourceReply[0])["last-generated-id"]
+	if !exists {
+		return nil
+	}
+	all := []probe{{kind: probeEntries, key: p.key, cursor: "-", lastID: string(last.Text)}}
+	for _, g := range sourceReply[1].Elems {
+		if info := fields(g); integer(info["pending"]) > 0 {
+			all = append(all, probe{kind: probePending, key: p.key, group: string(info["name"].Text), cursor: "-", lastID: "+"})
+		}
+	}
+	return all
+}
+
+// nextID returns the stream ID that follows id, if there is one. Servers before Redis 6.2 have no exclusive ranges.
+func nextID(id string) (string, bool) {
+	var ms, seq uint64
+	if _, err := fmt.Sscanf(id, "%d-%d", &ms, &seq); err != nil || ms == math.MaxUint64 && seq == math.MaxUint64 {
+		return "", false
+	}
+	if seq++; seq == 0 {
+		ms++
+	}
+	return fmt.Sprintf("%d-%d", ms, seq), true
+}
+
+func sameReply(a, b client.Value) bool {
+	return a.Kind == b.Kind && a.Nil == b.Nil && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, sameReply)
+}
+
+// sameScores compares members and scores. Servers print the same score with different digits.
+func sameScores(a, b []client.Value) bool {
+	if len(a) != len(b) || len(a)%2 != 0 {
+		return false
+	}
+	for i := 0; i < len(a); i += 2 {
+		x, errX := strconv.ParseFloat(string(a[i+1].Text), 64)
+		y, errY := strconv.ParseFloat(string(b[i+1].Text), 64)
+		if !sameReply(a[i], b[i]) || errX != nil || errY != nil || x != y {
+			return false
+		}
+	}
+	return true
+}
+
+// sameFields compares the named fields of two replies. It skips those that the source is too old to have.
+func sameFields(sourceReply, localReply client.Value, names ...string) bool {
+	a, b := fields(sourceReply), fields(localReply)
+	maps.DeleteFunc(a, func(name string, v client.Value) bool { return !slices.Contains(names, name) || sameReply(v, b[name]) })
+	return len(a) == 0
+}
+
+// fields returns the values of a reply that alternates between names and values.
+func fields(v client.Value) map[string]client.Value {
+	all := map[string]client.Value{}
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		all[string(v.Elems[i].Text)] = v.Elems[i+1]
+	}
+	return all
+}
+
+func libraryCodes(list client.Value) (codes []string) {
+	for _, library := range list.Elems {
+		codes = append(codes, string(fields(library)["library_code"].Text))
+	}
+	slices.Sort(codes)
+	return codes
+}
+
+// element returns an element of an array, or the zero Value if there is none.
+func element(v client.Value, i int) client.Value {
+	if i >= len(v.Elems) {
+		return client.Value{}
+	}
+	return v.Elems[i]
+}
+
+// integer returns the number in a reply, or 0.
+func integer(v client.Value) int64 {
+	n, _ := strconv.ParseInt(string(v.Text), 10, 64)
+	return n
+}
+
+// sameHyperLogLog reports whether two strings are HyperLogLogs with equal registers. Their bytes can still differ,
+// because the encoding depends on hll-sparse-max-bytes and the header caches the last count.
+func sameHyperLogLog(sourceReply, localReply []client.Value) bool {
+	a, b := registers(string(sourceReply[1].Text)), registers(string(localReply[1].Text))
+	return a != nil && bytes.Equal(a, b)
+}
+
+// registers decodes a HyperLogLog, or returns nil if text is none. It deliberately does not use the data type's code.
+func registers(text string) []byte {
+	const header, count, bits = 16, 1 << 14, 6
+	if len(text) < header || !strings.HasPrefix(text, "HYLL") {
+		return nil
+	}
+	var values []byte
+	switch body, encoding := text[header:]+"\x00", text[4]; {
+	case encoding == 0 && len(body)-1 == count*bits/8: // dense
+		for at := 0; at < count*bits; at += bits {
+			values = append(values, byte((uint(body[at/8])|uint(body[at/8+1])<<8)>>(at%8))&(1<<bits-1))
+		}
+	case encoding == 1: // sparse: runs of registers with the same value
+		for i := 0; i < len(body)-1 && len(values) <= count; i++ {
+			value, run := byte(0), int(body[i]&0x3F)
+			if body[i]&0x80 != 0 {
+				value, run = body[i]>>2&0x1F+1, int(body[i]&3)
+			} else if body[i]&0x40 != 0 {
+				i++
+				run = run<<8 | int(body[i])
+			}
+			values = append(values, bytes.Repeat([]byte{value}, run+1)...)
+		}
+	}
+	if len(values) != count {
+		return nil
+	}
+	return values
+}

@@ -1,0 +1,232 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/gateway/client"
+	"github.com/troupedb/troupe/gateway/dump"
+	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/rdb"
+)
+
+// The cluster's data is replaced in three steps. The replacement is received into temporary files and decoded to its
+// end, which changes nothing. Then a snapshot of the existing data is taken. Only then is the cluster emptied and
+// loaded. If that fails, for example because a command of an AOF fails, the snapshot is loaded back.
+
+// staged is replacement data in a temporary file.
+type stagedData struct {
+	job     *job
+	file    *os.File
+	keys    int
+	memory  int64    // a low estimate of the bytes that this node's shards will take
+	modules []string // whose data outside of keys is left out
+	// valkeyOnly names the function libraries that seem to use Valkey's global "server".
+	valkeyOnly []string
+}
+
+// serverGlobal matches a use of the global "server" in a function library, and captures the library's name.
+var serverGlobal = regexp.MustCompile(`(?s)^#![^\n]*\bname=(\S+).*[^\w.]server\.\w`)
+
+func newStagedData(j *job) (*stagedData, error) {
+	file, err := dump.TempFile(j.Server.Config.Value("dir"))
+	if err != nil {
+		return nil, fmt.Errorf("cannot create a temporary file for the imported data: %w", err)
+	}
+	return &stagedData{job: j, file: file}, nil
+}
+
+func (s *stagedData) close() { s.file.Close() }
+
+// record returns a reader that copies everything it reads from in to the file.
+func (s *stagedData) record(in io.Reader) io.Reader { return io.TeeReader(in, s.file) }
+
+// replay returns a reader of what was recorded.
+func (s *stagedData) replay() io.Reader { return io.NewSectionReader(s.file, 0, math.MaxInt64) }
+
+// verify decodes an RDB file to its end and discards the keys.
+func (s *stagedData) verify(in io.Reader) (*rdb.Summary, error) {
+	srv := s.job.Server
+	o := rdbOptions(srv, func(_ int, ops []byte) ([]byte, error) { return ops, nil })
+	o.Strict, o.MaxValue = true, o.Config.MaxMemory
+	o.Progress = func(keys int) { s.job.updateStatus(func(st *Status) { st.Verified += int64(keys) }) }
+	sum, err := rdb.Read(in, o)
+	if err != nil {
+		return nil, fatalIfMalformed(err)
+	}
+	s.keys += sum.Keys
+	s.modules = append(s.modules, sum.SkippedModules...)
+	for _, code := range sum.Libraries {
+		if m := serverGlobal.FindStringSubmatch(code); m != nil {
+			s.valkeyOnly = append(s.valkeyOnly, m[1])
+		}
+	}
+	for i, bytes := range sum.Memory {
+		if srv.Env.Shards[i].RemotePrimary() == 0 {
+			s.memory += bytes
+		}
+	}
+	return sum, nil
+}
+
+// replaceData replaces all keys and function libraries by what fill loads from the verified parts. If it fails, the
+// cluster has its previous data, unless the error says otherwise.
+func (j *job) replaceData(ctx context.Context, parts []*stagedData, fill func() error) error {
+	if err := j.checkStaged(parts); err != nil {
+		return err
+	}
+	if m := j.Importer.master(); m != nil && m.State == session.UpstreamLoading {
+		// An earlier attempt was cut short, so what the cluster has is not worth keeping.
+		return j.flushAndLoad(ctx, fill)
+	}
+	previous, err := j.Snapshots.Take(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot take a snapshot of the existing data before replacing it: %w", err)
+	}
+	defer previous.Close()
+	unchanged := j.currentStatus().Unchanged
+	if err = j.flushAndLoad(ctx, fill); err == nil {
+		return nil
+	}
+	if failed := j.rollBack(previous); failed != nil {
+		j.Log.Error("import failed and the previous data could not be restored", "error", err, "restore_error", failed)
+		return fmt.Errorf("%w; the previous data could not be restored: %v", err, failed)
+	}
+	j.Log.Warn("import failed, previous data restored", "source", j.master.Address(), "error", err)
+	j.updateStatus(func(s *Status) { s.Unchanged = unchanged })
+	return err
+}
+
+// admit refuses data that cannot fit into this node, and reports what will be left out.
+func (j *job) checkStaged(parts []*stagedData) error {
+	var keys int
+	var memory int64
+	var modules []string
+	for _, p := range parts {
+		keys, memory, modules = keys+p.keys, memory+p.memory, append(modules, p.modules...)
+	}
+	if limit := j.Server.Env.Config.Load().MaxMemory; limit > 0 && memory > limit {
+		return errOutOfMemory
+	}
+	if slices.Sort(modules); len(modules) > 0 {
+		names := strings.Join(slices.Compact(modules), ", ")
+		j.Log.Warn("module data outside of keys is not imported", "modules", names)
+		j.updateStatus(func(s *Status) {
+			s.Skipped = "Data that modules keep outside of keys, such as index definitions, is not imported: " + names + "."
+		})
+	}
+	if names := strings.Join(parts[0].valkeyOnly, ", "); names != "" { // All masters have the same libraries.
+		j.Log.Warn("function libraries seem to use the global \"server\", which Troupe lacks", "libraries", names)
+		j.updateStatus(func(s *Status) {
+			s.Warning = "These function libraries seem to use Valkey's `server.`, which Troupe lacks; " +
+				"write `redis.` instead: " + names + "."
+		})
+	}
+	j.Log.Info("import data verified", "source", j.master.Address(), "keys", keys)
+	return nil
+}
+
+func (j *job) flushAndLoad(ctx context.Context, fill func() error) error {
+	if err := j.publish(ctx, session.UpstreamLoading); err != nil {
+		return err
+	}
+	j.updateStatus(func(s *Status) {
+		*s = Status{Phase: Copying, Source: s.Source, Syncs: s.Syncs + 1, Resumes: s.Resumes,
+			Skipped: s.Skipped, Warning: s.Warning}
+	})
+	if err := j.flushAll(nil); err != nil {
+		return err
+	}
+	if err := fill(); err != nil {
+		return err
+	}
+	return j.confirmKeyCount()
+}
+
+// confirmKeyCount fails unless the cluster has as many keys as were loaded. It has fewer if a key appears twice in a
+// file, or in two files or masters, because one value has then overwritten the other.
+func (j *job) confirmKeyCount() error {
+	loaded := j.currentStatus()
+	if loaded.Applied > 0 { // commands of an AOF have added and removed keys
+		return nil
+	}
+	conn, err := j.Connect(j.Server.UpstreamOpener("import:0"))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	var requests [][]request
+	for db := range keyspace.Databases {
+		requests = append(requests, []request{{"SELECT", strconv.Itoa(db)}, {"DBSIZE"}})
+	}
+	replies, err := (&checkConn{client.NewConn(conn), "this cluster"}).doGroups(requests)
+	if err != nil {
+		return err
+	}
+	var keys int64
+	for _, r := range replies {
+		keys += integer(r[1])
+	}
+	if keys != loaded.Keys {
+		return fatalError{fmt.Errorf("the source has %d keys, of which %d are distinct", loaded.Keys, keys)}
+	}
+	return nil
+}
+
+// empty removes all keys, and replaces the function libraries by the given ones.
+func (j *job) flushAll(libraries []string) error {
+	to, err := newApplier(j, "import:0")
+	if err != nil {
+		return err
+	}
+	defer to.close()
+	if err := cmp.Or(to.do("FLUSHALL", []byte("SYNC")), to.do("FUNCTION", []byte("FLUSH"))); err != nil {
+		return err
+	}
+	return to.addLibraries(libraries)
+}
+
+// rollBack loads the data that the cluster had. It uses the node's context, because it must also run when the job has
+// been stopped.
+func (j *job) rollBack(previous *snapshot.Snapshot) error {
+	ctx := j.Importer.ctx
+	if err := j.publish(ctx, session.UpstreamLoading); err != nil {
+		return err
+	}
+	if err := j.flushAll(previous.Libraries); err != nil {
+		return err
+	}
+	in, out := io.Pipe()
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		_, err := previous.WriteRDB(ctx, out, snapshot.WriteOptions{})
+		out.CloseWithError(err)
+	}()
+	// The keys are not checked against maxmemory, because a full cache has as many as just exceed it.
+	_, err := loadKeys(ctx, j, in, false)
+	in.Close()
+	if <-written; err != nil {
+		return err
+	}
+	return j.publish(ctx, session.UpstreamDown)
+}
+
+// fatalIfMalformed marks an error as fatal if the input itself is at fault, and not the connection that carried it.
+func fatalIfMalformed(err error) error {
+	if errors.As(err, new(*rdb.Error)) && !errors.As(err, &connError{}) {
+		return fatalError{err}
+	}
+	return err
+}

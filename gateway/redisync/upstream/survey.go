@@ -1,0 +1,207 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupedb/troupe/shard/command"
+)
+
+// survey is what was found out about a source.
+type sourceInfo struct {
+	Source
+	layout string // of a Redis Cluster, see server.layout; "": it is none
+	// troupe tells that it is a Troupe, whose streams have offsets of their own.
+	isTroupe bool
+	// replicas are those of a source that is not a Redis Cluster.
+	replicas []string
+}
+
+var errResharding = errors.New("slots of the source are changing their masters")
+
+// look asks a source about itself. others are servers of it that are asked if its own address does not answer.
+func (o *dialer) inspect(ctx context.Context, others []string) (*sourceInfo, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // closes the connections
+	s, err := o.dial(ctx, o.url.Host)
+	for i := 0; s == nil && len(others) > 1 && i < len(others); i++ {
+		s, _ = o.dial(ctx, others[i])
+	}
+	if s == nil {
+		return nil, err
+	}
+	info, err := s.info("all")
+	if err != nil && !isErrorReply(err) { // a user that is made for replicas may not be allowed to ask
+		return nil, err
+	}
+	v := &sourceInfo{Source: Source{Address: o.url.Host}, isTroupe: info["troupe_version"] != ""}
+	switch {
+	case v.isTroupe:
+		v.Product, v.Version = "Troupe", info["troupe_version"]
+	case info["redis_mode"] == "sentinel" || info["server_mode"] == "sentinel":
+		return nil, sentinelError(s.addr, info)
+	case info["valkey_version"] != "": // Its redis_version is always 7.2.4.
+		v.Product, v.Version = "Valkey", info["valkey_version"]
+	default:
+		v.Product, v.Version = "Redis", info["redis_version"]
+	}
+	if info["cluster_enabled"] != "1" || v.isTroupe {
+		v.Masters, v.replicas = []string{s.addr}, listedReplicas(info)
+		v.add(info, o.srv.Table)
+		return v, nil
+	}
+	if v.layout, v.Masters, err = s.layout(); err != nil {
+		return nil, err
+	}
+	for _, addr := range v.Masters {
+		if s, err = o.dial(ctx, addr); err != nil {
+			return nil, err
+		}
+		info, err = s.info("all")
+		if err := cmp.Or(err, s.verifyLayout(v.layout)); err != nil {
+			return nil, err
+		}
+		v.add(info, o.srv.Table)
+	}
+	return v, nil
+}
+
+// sentinelError refuses a Sentinel as a source, and names the masters that its reply to INFO lists.
+func sentinelError(addr string, info map[string]string) error {
+	var masters []string
+	for i := 0; info["master"+strconv.Itoa(i)] != ""; i++ {
+		master := map[string]string{}
+		for field := range strings.SplitSeq(info["master"+strconv.Itoa(i)], ",") {
+			name, value, _ := strings.Cut(field, "=")
+			master[name] = value
+		}
+		masters = append(masters, fmt.Sprintf("%s at redis://%s", master["name"], nodeAddress(master["address"])))
+	}
+	return fatalError{fmt.Errorf("%s is a Sentinel, which has no data: import from a master instead. It monitors %s",
+		addr, cmp.Or(strings.Join(masters, ", "), "no master"))}
+}
+
+// add adds what INFO says of a master.
+func (v *sourceInfo) add(info map[string]string, table *command.Table) {
+	for name, value := range info {
+		var n int64
+		if used, ok := strings.CutPrefix(name, "cmdstat_"); ok {
+			if used, _, _ = strings.Cut(used, "|"); table.Lookup([]byte(used)) == nil {
+				v.UnsupportedCommands = append(v.UnsupportedCommands, strings.ToUpper(used))
+			}
+		} else if _, err := fmt.Sscanf(name+" "+value, "db%d keys=%d", new(int), &n); err == nil {
+			v.Keys += n
+		}
+	}
+	used, _ := strconv.ParseInt(info["used_memory"], 10, 64)
+	v.Memory += used
+	slices.Sort(v.UnsupportedCommands)
+	v.UnsupportedCommands = slices.Compact(v.UnsupportedCommands)
+}
+
+// info returns the fields of a section of INFO.
+func (s *sourceConn) info(section string) (map[string]string, error) {
+	text, err := s.do("INFO", section)
+	return parseInfo(text), err
+}
+
+func parseInfo(text string) map[string]string {
+	fields := map[string]string{}
+	for line := range strings.Lines(text) {
+		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
+			fields[name] = value
+		}
+	}
+	return fields
+}
+
+// position is a place in a server's replication stream.
+type position struct {
+	id     string
+	offset int64
+}
+
+// position returns how far the server's stream is, and whether the server is a master.
+func (s *sourceConn) position() (at position, master bool, err error) {
+	info, err := s.info("replication")
+	if err != nil {
+		return at, false, err
+	}
+	return parsePosition(info)
+}
+
+// parsePosition is position for a reply to INFO.
+func parsePosition(info map[string]string) (at position, master bool, err error) {
+	at.id = info["master_replid"]
+	at.offset, err = strconv.ParseInt(info["master_repl_offset"], 10, 64)
+	return at, info["role"] == "master", err
+}
+
+// layout returns which master of a Redis Cluster has which slots, and the masters' addresses. While a slot of this server is on
+// its way the error is errResharding: the streams of two masters are in no order, so a key that goes from one to the other
+// could be deleted here after it has arrived.
+func (s *sourceConn) layout() (layout string, masters []string, err error) {
+	const id, address, firstSlots = 0, 1, 8 // columns of CLUSTER NODES
+	text, err := s.do("CLUSTER", "NODES")
+	if err != nil {
+		return "", nil, err
+	}
+	for _, line := range slices.Sorted(strings.Lines(text)) {
+		columns := strings.Fields(line)
+		if len(columns) <= firstSlots {
+			continue
+		}
+		addr := cmp.Or(nodeAddress(columns[address]), s.addr) // a node that has met no other does not know its address
+		layout, masters = layout+columns[id]+" "+strings.Join(columns[firstSlots:], " ")+"\n", append(masters, addr)
+	}
+	if strings.Contains(layout, "[") || layout == "" {
+		return "", nil, errResharding
+	}
+	return layout, masters, nil
+}
+
+// nodeAddress returns the client address in a column of CLUSTER NODES, or "" if that has no host.
+func nodeAddress(column string) string {
+	addr, _, _ := strings.Cut(column, "@")
+	if colon := strings.LastIndexByte(addr, ':'); colon > 0 {
+		return net.JoinHostPort(addr[:colon], addr[colon+1:])
+	}
+	return ""
+}
+
+// checkMigration returns errResharding while a Redis 8 node takes part in an atomic slot migration, which CLUSTER NODES
+// does not show although two masters then have the same keys. Valkey marks such a migration in its snapshots instead.
+func (s *sourceConn) checkMigration() error {
+	text, err := s.do("CLUSTER", "INFO")
+	if err != nil && !isErrorReply(err) {
+		return err
+	}
+	info := parseInfo(text)
+	for _, name := range []string{"cluster_slot_migration_active_tasks", "cluster_slot_migration_active_trim_running"} {
+		if n := info[name]; n != "" && n != "0" {
+			return errResharding
+		}
+	}
+	return nil
+}
+
+// hasLayout returns errResharding if the server sees another layout, or is migrating slots.
+func (s *sourceConn) verifyLayout(layout string) error {
+	if layout == "" {
+		return nil
+	}
+	now, _, err := s.layout()
+	if err == nil && now != layout {
+		return errResharding
+	}
+	if err != nil {
+		return err
+	}
+	return s.checkMigration()
+}

@@ -1,0 +1,25 @@
+package upstream
+
+import (
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+)
+
+// translate returns the Redis 7.0 command that has the same effect as a command that a newer server propagates, or nil
+// if the command is to be taken as it is.
+//
+// Redis 8 propagates HINCRBYFLOAT as HSETEX key KEEPTTL FIELDS 1 field value. No field of the hash has an expiry,
+// because the import would have stopped at it, so that is HSET.
+func translate(args [][]byte) [][]byte {
+	if len(args) < 6 || !engine.IsKeyword(args[0], "HSETEX") {
+		return nil
+	}
+	rest := args[2:]
+	if engine.IsKeyword(rest[0], "KEEPTTL") {
+		rest = rest[1:]
+	}
+	if n, ok := num.ParseInt(rest[1]); !engine.IsKeyword(rest[0], "FIELDS") || !ok || 2*n != int64(len(rest)-2) {
+		return nil
+	}
+	return append([][]byte{[]byte("HSET"), args[1]}, rest[2:]...)
+}

@@ -1,0 +1,61 @@
+package stats
+
+import (
+	"encoding/json"
+	"math"
+)
+
+// seriesJSON is what programs see of a Series. Names stay.
+type seriesJSON struct {
+	Step int64 `json:"step"` // seconds of each moment
+	From int64 `json:"from"` // Unix time of the first
+	// Values has a list for each measure, with a value for each moment.
+	Values map[string][]float32 `json:"values"`
+	// Took has for each moment pairs: a class of durations (its index, see Until), and how many commands were in it.
+	Latency [][]uint32 `json:"took"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (s Series) MarshalJSON() ([]byte, error) {
+	out := seriesJSON{Step: s.Step, From: s.From, Values: map[string][]float32{}, Latency: make([][]uint32, len(s.Samples))}
+	for v, name := range MetricNames {
+		list := make([]float32, len(s.Samples))
+		for i := range s.Samples {
+			list[i] = round(s.Samples[i].Values[v])
+		}
+		out.Values[name] = list
+	}
+	for i := range s.Samples {
+		out.Latency[i] = s.Samples[i].Latency.Pairs()
+	}
+	return json.Marshal(out)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *Series) UnmarshalJSON(b []byte) error {
+	var in seriesJSON
+	if err := json.Unmarshal(b, &in); err != nil {
+		return err
+	}
+	*s = Series{Step: max(in.Step, 1), From: in.From, Samples: make([]Sample, len(in.Latency))}
+	for v, name := range MetricNames {
+		for i, value := range in.Values[name] {
+			if i < len(s.Samples) {
+				s.Samples[i].Values[v] = value
+			}
+		}
+	}
+	for i, pairs := range in.Latency {
+		s.Samples[i].Latency.addPairs(pairs)
+	}
+	return nil
+}
+
+// round keeps five digits that count, as more only make the text longer.
+func round(v float32) float32 {
+	if v == 0 || v != v {
+		return 0
+	}
+	scale := math.Pow(10, 4-math.Floor(math.Log10(math.Abs(float64(v)))))
+	return float32(math.Round(float64(v)*scale) / scale)
+}

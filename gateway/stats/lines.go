@@ -1,0 +1,94 @@
+package stats
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// maxLines is how many lines of its log a node remembers.
+const maxLines = 1000
+
+// maxLineText is how many bytes of a line's message, and of its attributes, a node remembers.
+const maxLineText = 4 << 10
+
+// truncate shortens a text to maxLineText. The result does not share memory with a longer text.
+func truncate(text string) string {
+	if len(text) <= maxLineText {
+		return text
+	}
+	return text[:maxLineText] + "..."
+}
+
+// Line is one line of a node's log.
+type LogLine struct {
+	At      int64  `json:"at"` // Unix milliseconds
+	Level   string `json:"level"`
+	Message string `json:"say"`
+	Attrs   string `json:"more"` // name=value, with blanks
+}
+
+// Lines is a handler that remembers the latest lines of a log, and hands all on.
+type LogBuffer struct {
+	slog.Handler
+	store *lineStore
+	attrs []slog.Attr
+}
+
+type lineStore struct {
+	mu    sync.Mutex
+	lines []LogLine
+}
+
+// NewLines returns a handler in front of next.
+func NewLogBuffer(next slog.Handler) *LogBuffer {
+	return &LogBuffer{Handler: next, store: &lineStore{}}
+}
+
+// Handle implements slog.Handler.
+func (l *LogBuffer) Handle(ctx context.Context, r slog.Record) error {
+	line := LogLine{At: r.Time.UnixMilli(), Level: r.Level.String(), Message: truncate(r.Message)}
+	var more []string
+	add := func(a slog.Attr) bool {
+		more = append(more, a.String())
+		return true
+	}
+	for _, a := range l.attrs {
+		add(a)
+	}
+	r.Attrs(add)
+	line.Attrs = truncate(strings.Join(more, " "))
+	l.store.mu.Lock()
+	if len(l.store.lines) == maxLines {
+		l.store.lines = slices.Delete(l.store.lines, 0, maxLines/10)
+	}
+	l.store.lines = append(l.store.lines, line)
+	l.store.mu.Unlock()
+	return l.Handler.Handle(ctx, r)
+}
+
+// WithAttrs implements slog.Handler.
+func (l *LogBuffer) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return &LogBuffer{l.Handler.WithAttrs(attrs), l.store, append(slices.Clip(l.attrs), attrs...)}
+}
+
+// WithGroup implements slog.Handler. Names are remembered without their groups.
+func (l *LogBuffer) WithGroup(name string) slog.Handler {
+	return &LogBuffer{l.Handler.WithGroup(name), l.store, l.attrs}
+}
+
+// Since returns the lines from a time in Unix milliseconds on; l may be nil.
+func (l *LogBuffer) Since(at int64) []LogLine {
+	if l == nil {
+		return nil
+	}
+	l.store.mu.Lock()
+	defer l.store.mu.Unlock()
+	i := slices.IndexFunc(l.store.lines, func(line LogLine) bool { return line.At >= at })
+	if i < 0 {
+		return nil
+	}
+	return slices.Clone(l.store.lines[i:])
+}

@@ -1,0 +1,43 @@
+package argbuf
+
+import (
+	"bytes"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// TestPacked: words come out as they went in, and whatever is cut is not sound.
+func TestPacked(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var p Packed
+		var starts []int
+		want := rapid.SliceOf(rapid.SliceOfN(rapid.Byte(), 0, 200)).Draw(t, "words")
+		for _, w := range want {
+			starts = append(starts, len(p))
+			cut := rapid.IntRange(0, len(w)).Draw(t, "cut")
+			p = p.Add(w[:cut], w[cut:])
+		}
+		for end := range len(p) {
+			whole := false
+			for _, at := range starts {
+				whole = whole || at == end
+			}
+			if p[:end].Valid() != whole {
+				t.Fatalf("%x of %x: sound is %v", p[:end], p, !whole)
+			}
+		}
+		if !p.Valid() {
+			t.Fatalf("%x is not sound", p)
+		}
+		for _, w := range want {
+			var got []byte
+			if got, p = p.Next(); !bytes.Equal(got, w) {
+				t.Fatalf("%x, want %x", got, w)
+			}
+		}
+		if len(p) > 0 {
+			t.Fatalf("%x is left", p)
+		}
+	})
+}

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package vfs
+
+// Reserve is File's.
+func (file) Reserve(int64) error { return nil }
