@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Base runs coordinators and participants: with actors in a node, by a schedule in simulations,

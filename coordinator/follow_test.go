@@ -8,8 +8,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // following is a node whose only shard goes through states of the catalog.

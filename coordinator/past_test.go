@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // A node that takes over from two processes at once answers for each only when it has read that one's log: it may have promised something.

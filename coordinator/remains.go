@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // Remains are what a process has left that has ended: this node's last one on its disk, or another node's, whose log this one has

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // BenchmarkRestoreLarge restores a hash of a million fields.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // TestCopy: a shard is copied while it is written, and the copy with the log's records after it is the shard.

@@ -11,13 +11,13 @@ import (
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 	"pgregory.net/rapid"
 )
 

@@ -39,7 +39,7 @@ var purePackages = []string{
 	"shard/keyspace",
 	"shard/list",
 	"shard/locks",
-	"shard/rdb",
+	"shard/storage/rdb",
 	"coordinator/consensus",
 	"shard/set",
 	"shard/str",

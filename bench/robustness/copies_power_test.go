@@ -115,7 +115,7 @@ func (n *node) forgetUnsynced() {
 	if err != nil || durable == 0 {
 		t.Fatal("durable up to ", durable, err)
 	}
-	const magic, head = 8, 24 // see shard/persist
+	const magic, head = 8, 24 // see shard/storage/persist
 	kept := magic
 	for end := uint64(0); end < durable && kept+head <= len(b); kept += head + int(binary.LittleEndian.Uint32(b[kept:])) {
 		end = binary.LittleEndian.Uint64(b[kept+8:])

@@ -6,9 +6,9 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 	"github.com/troupedb/troupe/shard/wire"
 )
 

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"github.com/troupedb/troupe/coordinator/replication/failover"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // A partner acknowledges what it gets at once. While its node is slow it carries that out later, by the rules of partner/copy.go: frames and

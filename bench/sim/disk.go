@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/coordinator"
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/persist"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // storage is a process's log on the disk of its node. What it has not written when it crashes is lost, and so

@@ -28,7 +28,7 @@
 //
 // Mostly one node at a time is in trouble: see node.mayFail. In some worlds it has a partner that takes over (copies.go),
 // also for a planned stop (rest.go). In other
-// worlds nodes have disks (disk.go: shard/persist, on files in memory). Then any number of them may
+// worlds nodes have disks (disk.go: shard/storage/persist, on files in memory). Then any number of them may
 // crash at once, and each comes back with what it has written.
 //
 // In the worlds of drive_test.go the product's stores also sync and make checkpoints, as coroutines that wait at the disk, at shards and

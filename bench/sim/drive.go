@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // Machines are the faults of whole worlds with disks.

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // driveKinds are the worlds whose stores sync and make checkpoints.

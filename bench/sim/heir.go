@@ -6,9 +6,9 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/replication/failover"
-	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/replay"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // In whole worlds heirs and holders run the product's package takeover. That waits for the holders' answers, so it runs as a

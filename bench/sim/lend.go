@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // In whole worlds a planned stop has the product's entries and controller, its seals, and its standbys, out of which shards are handed over and

@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/replay"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // link is a connection from the owner of a log to a partner. What it brings comes in its order, or not at all.

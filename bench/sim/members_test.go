@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/troupedb/troupe/shard/persist"
+import "github.com/troupedb/troupe/shard/storage/persist"
 
 // memberKinds are whole worlds in which more befalls members than one failure at a time.
 var memberKinds = []worldKind{

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // In tight worlds output waits in the product's queue of each connection, and the product's rule (changelog.Limits) stops the reading of that: of

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/recovery"
-	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // In worlds with blackouts nothing is synced but for marks. Each process has a marks.Node, and the catalog's leader takes them

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 

@@ -9,7 +9,6 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
@@ -17,6 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/shadow"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Setup is what worlds share: the table and the programs. It does not change.

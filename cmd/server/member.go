@@ -19,8 +19,8 @@ import (
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command/acl"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // ClusterConfig is how a node takes part in a cluster.

@@ -21,7 +21,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/replication"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // closedFile in a node's --dir has the incarnation of the last process that made all of its log durable before it ended.

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/stats"
-	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Write lets told collect a log.

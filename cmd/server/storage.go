@@ -20,10 +20,10 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/suggest"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/persist"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 

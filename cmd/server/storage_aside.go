@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/persist"
+	"github.com/troupedb/troupe/shard/storage/persist"
 )
 
 // A node whose shards were failed over or given up moves its data directory aside when it returns (storage.SetAside).

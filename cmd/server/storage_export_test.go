@@ -2,8 +2,8 @@ package server
 
 import (
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // Log returns the node's log, nil if there is none.

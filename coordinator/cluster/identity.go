@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/troupedb/troupe/coordinator/consensus/wal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
-	"github.com/troupedb/troupe/shard/wal"
 )
 
 // identity identifies the node. With a directory it outlives the process.

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupedb/troupe/shard/wal"
+	"github.com/troupedb/troupe/coordinator/consensus/wal"
 )
 
 // Message goes to the replica To, or is lost.

@@ -9,8 +9,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupedb/troupe/coordinator/consensus/wal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
-	"github.com/troupedb/troupe/shard/wal"
 )
 
 // quiet is a world without faults, of voters 1 to n.

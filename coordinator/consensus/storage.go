@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/troupedb/troupe/shard/wal"
+	"github.com/troupedb/troupe/coordinator/consensus/wal"
 )
 
 type progress = tracker.Progress

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupedb/troupe/coordinator/consensus/wal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
-	"github.com/troupedb/troupe/shard/wal"
 )
 
 // world is a group whose nodes, disks and network are the seed's to break.

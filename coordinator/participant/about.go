@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // What the node's log has about a participant that is prepared, besides its changes (changelog.Log.Prepare):

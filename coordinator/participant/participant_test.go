@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // net is some processes whose participants hear of each other at once. Process 9 coordinates

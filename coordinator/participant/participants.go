@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Host is the node as its participants know it. Its methods do not block.

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // past is what the node's log says of an earlier process.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // keep gives the processes logs, whose records are safe at once.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // crowded is a host that many goroutines may use. None of its sagas is to be run again.

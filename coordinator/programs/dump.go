@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/generic"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/rdb"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 var dumpCommands = []saga.Command{

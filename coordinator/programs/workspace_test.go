@@ -11,10 +11,10 @@ import (
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // courier carries a coordinator's orders to the participants of its node, and what shards say

@@ -10,7 +10,7 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // world is a cluster whose nodes have logs, and disks that take no time.

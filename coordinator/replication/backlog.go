@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data/bulk"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // maxBacklog is how many bytes of the log are kept for partners that are away. One that has missed more is filled anew.

@@ -15,8 +15,8 @@ import (
 	"github.com/troupedb/troupe/gateway/eventloop"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/data/bulk"
-	"github.com/troupedb/troupe/shard/replay"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // maxBehind is how many bytes of frames may wait to be carried out. With more the link is not read.

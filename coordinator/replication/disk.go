@@ -10,8 +10,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
-	"github.com/troupedb/troupe/shard/persist"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // Disk tells how a node keeps its copies on its disk.

@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/persist"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/persist"
+	"github.com/troupedb/troupe/shard/storage/replay"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 

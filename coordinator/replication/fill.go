@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/cluster"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // fill gives the partner copies of the shards that it lacks, until it has all of them.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/replication/failover"
-	"github.com/troupedb/troupe/shard/replay"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // This file gives package takeover its copies and links. A takeover.Share is rare, so it travels as JSON. An empty answer is a refusal.

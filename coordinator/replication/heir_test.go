@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // trio is a node that dies, the heir that has its log, and a holder that has the logs of both.

@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data/bulk"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // On a link a frame follows its length (4 bytes, little endian). The owner of the log sends frames of standby, and

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // partner is another node's process that is to have a copy of this node's shards.

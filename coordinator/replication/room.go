@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/replay"
+	"github.com/troupedb/troupe/shard/storage/replay"
 )
 
 // A partner cannot evict from a copy. So it gets one only where that fits into its maxmemory, and loses one that outgrows it. Else the death

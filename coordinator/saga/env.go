@@ -10,11 +10,11 @@ import (
 	"github.com/troupedb/troupe/coordinator/participant"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Env is what all sagas of a node share.

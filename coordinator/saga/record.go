@@ -1,10 +1,10 @@
 package saga
 
 import (
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // recording collects what an inline call does for the node's log. Its changes on all of its shards

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 	"github.com/troupedb/troupe/shard/storage/vfs"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/data/glob"
-	"github.com/troupedb/troupe/shard/rdb"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 var functionCommands = []session.Command{

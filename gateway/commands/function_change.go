@@ -13,8 +13,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 	"github.com/troupedb/troupe/coordinator/script"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/rdb"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // The catalog has the libraries. A node works out what a command makes of them, and the catalog takes that if they have not

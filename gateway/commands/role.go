@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/coordinator/recovery"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Every node is a master, of the keys that it has. Its replicas are the nodes that have a copy of these, of all of them and

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // Stored describes a snapshot file on disk.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // flooded is a node whose log does not become safe, with clients that send for as long as they are read.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/troupedb/troupe/shard/changelog"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // neverSafe answers everything with what is never safe.

@@ -1,6 +1,6 @@
 package eventloop
 
-import "github.com/troupedb/troupe/shard/changelog"
+import "github.com/troupedb/troupe/shard/storage/changelog"
 
 // held are the connections of a loop that have output which waits for the node's log.
 type heldConns struct {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data/bulk"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 const (

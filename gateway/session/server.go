@@ -18,8 +18,8 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
-	"github.com/troupedb/troupe/shard/persist"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/persist"
 	"github.com/troupedb/troupe/shard/wire"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/troupedb/troupe/gateway/dump"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/rdb"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // Programs are the commands of this package that span shards.

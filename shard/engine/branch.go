@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // branches are the sagas that have a part on this shard.

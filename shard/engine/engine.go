@@ -4,12 +4,12 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Effects takes the effects of a shard's commands besides their replies. Its methods are called

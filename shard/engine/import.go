@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data/rng"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Errors of imports. After ErrGap and ErrOtherMove the import can go on, after any other error it

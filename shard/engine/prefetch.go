@@ -1,8 +1,8 @@
 package engine
 
 import (
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // A task reads some sixty cache lines of its shard besides its keys. On a node with many shards, each of which a saga

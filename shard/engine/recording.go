@@ -1,9 +1,9 @@
 package engine
 
 import (
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Recorder follows the data of a shard.

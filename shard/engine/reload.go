@@ -1,8 +1,8 @@
 package engine
 
 import (
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Reload makes ks, which has the same keys, the data of an open shard. It does nothing, and returns false, while the

@@ -3,9 +3,9 @@ package engine
 import (
 	"slices"
 
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/locks"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // arrived tells where the shard's data has come from.

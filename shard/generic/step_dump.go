@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // DumpHeader is what stands before each part of a dump, little endian: where the next part begins, 0: this is the

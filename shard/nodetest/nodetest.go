@@ -11,11 +11,11 @@ import (
 
 	"github.com/troupedb/troupe/actors/system"
 	"github.com/troupedb/troupe/shard"
-	"github.com/troupedb/troupe/shard/changelog"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
 // Node has some shards and a log of their changes. Each shard has all slots.

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // call is a command that has just run.

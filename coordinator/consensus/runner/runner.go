@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/consensus"
-	"github.com/troupedb/troupe/shard/wal"
+	"github.com/troupedb/troupe/coordinator/consensus/wal"
 )
 
 const (

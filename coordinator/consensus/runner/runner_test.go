@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/coordinator/consensus"
+	"github.com/troupedb/troupe/coordinator/consensus/wal"
 	"github.com/troupedb/troupe/shard/storage/vfs"
-	"github.com/troupedb/troupe/shard/wal"
 )
 
 const deadline = 30 * time.Second

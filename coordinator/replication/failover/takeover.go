@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/troupedb/troupe/actors/topology"
-	"github.com/troupedb/troupe/shard/replay"
-	"github.com/troupedb/troupe/shard/standby"
+	"github.com/troupedb/troupe/shard/storage/replay"
+	"github.com/troupedb/troupe/shard/storage/standby"
 )
 
 // Copy is what a node has of another process's log.

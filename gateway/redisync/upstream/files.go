@@ -14,7 +14,7 @@ import (
 
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/session"
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // uploadIdle is how long a client that sends files may be silent.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupedb/troupe/shard/rdb"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // valkeyVersion is the newest Valkey whose snapshots can be read. Without it Valkey writes an old format, and closes the

@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/snapshot"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/rdb"
+	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
 // The cluster's data is replaced in three steps. The replacement is received into temporary files and decoded to its

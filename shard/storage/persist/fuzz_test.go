@@ -1,0 +1,61 @@
+package persist
+
+import (
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"testing"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/vfs"
+)
+
+// FuzzOpen gives Open and Repair files whose frames are whole, and have anything in them.
+func FuzzOpen(f *testing.F) {
+	log, records := changelog.New(), [][]byte{}
+	log.AddReader(func(_ *changelog.Reader, b []byte, _ uint64) { records = append(records, append([]byte(nil), b...)) })
+	h := enginetest.New(f, shard.Commands(), func(o *engine.Options) { o.Changes, o.Closed = log.Shard(0), true })
+	h.Engine.Open(1)
+	for i := range 20 {
+		h.Do(fmt.Sprintf("SET s%d x", i))
+		h.Do(fmt.Sprintf("RPUSH l %d", i))
+		h.Do(fmt.Sprintf("ZADD z %d m%d", i, i))
+		log.Flush()
+	}
+	log.Prepare(changelog.Saga{ID: 1, Attempt: 1}, []byte("x"))
+	log.Decide(changelog.Saga{ID: 1, Attempt: 1}, true)
+	log.Flush()
+	a := checkpointMeta{Slots: 16384, Epoch: 1, Keys: 1}
+	for _, r := range records {
+		f.Add(r, a.encode(), r)
+	}
+	f.Fuzz(func(t *testing.T, records, head, ops []byte) {
+		fs := vfs.NewMemory()
+		fs.SetFile(segment{}.name(), appendFrame([]byte(logMagic), uint64(len(records))+1, 0, records))
+		b := []byte(checkpointMagic)
+		for i, body := range [][]byte{head, ops, nil, head} {
+			b = appendFrame(b, uint64(i+1), 0, body)
+		}
+		if len(head) > 0 {
+			fs.SetFile(checkpointName(int(binary.LittleEndian.Uint64(append(head, make([]byte, 8)...))%20000), 0), b)
+		}
+		for range 2 {
+			store, found, err := Open(Options{FS: fs, Log: changelog.New(), Makers: shard.Makers(), Logger: slog.New(slog.DiscardHandler)})
+			if err == nil {
+				for _, s := range found.Shards {
+					s.KS.Close()
+				}
+				if err := store.Close(); err != nil {
+					t.Fatal(err)
+				}
+				return
+			}
+			if _, err := Repair(fs, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}

@@ -1,0 +1,77 @@
+package rdb_test
+
+import (
+	"os"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/rdb"
+)
+
+// BenchmarkLoad reads the file that TROUPE_TEST_RDB names into 16 shards, one goroutine a processor.
+func BenchmarkLoad(b *testing.B) {
+	name := os.Getenv("TROUPE_TEST_RDB")
+	if name == "" {
+		b.Skip("TROUPE_TEST_RDB names no file")
+	}
+	const shards = 16
+	for b.Loop() {
+		began := time.Now()
+		type job struct {
+			shard int
+			ops   []byte
+		}
+		workers := runtime.GOMAXPROCS(0)
+		jobs, done := make([]chan job, workers), make(chan error, workers)
+		free := make(chan []byte, 100)
+		all, imports := make([]*keyspace.Keyspace, shards), make([]*keyspace.Import, shards)
+		for i := range all {
+			all[i] = keyspace.New(i*slot.Count/shards, slot.Count/shards, 1)
+			all[i].Advance(1)
+			imports[i] = keyspace.NewImport(all[i], shard.Makers())
+		}
+		for w := range jobs {
+			jobs[w] = make(chan job, 8)
+			go func() {
+				for j := range jobs[w] {
+					if err := imports[j.shard].Apply(j.ops); err != nil {
+						panic(err)
+					}
+					free <- j.ops
+				}
+				done <- nil
+			}()
+		}
+		f, err := os.Open(name)
+		if err != nil {
+			b.Fatal(err)
+		}
+		s, err := rdb.Read(f, rdb.Options{Config: engine.DefaultConfig(), Now: 1, Shards: shards, Shard: func(in uint16) int { return int(in) * shards / slot.Count },
+			Emit: func(i int, ops []byte) ([]byte, error) {
+				jobs[i%workers] <- job{i, ops}
+				select {
+				case b := <-free:
+					return b, nil
+				default:
+					return nil, nil
+				}
+			}})
+		read := time.Since(began)
+		for _, c := range jobs {
+			close(c)
+		}
+		for range jobs {
+			<-done
+		}
+		b.Logf("%d keys: read after %v, there after %v, %v", s.Keys, read, time.Since(began), err)
+		for _, ks := range all {
+			ks.Close()
+		}
+		f.Close()
+	}
+}

@@ -1,0 +1,199 @@
+package rdb_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/data"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/rdb"
+)
+
+// save writes all keys of a keyspace to a file, large values in pieces of so many bytes.
+func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, piece int) []byte {
+	t.Helper()
+	var file bytes.Buffer
+	w := rdb.NewWriter(&file)
+	w.Aux("redis-ver", "7.0.15")
+	for db := range keyspace.Databases {
+		if ks.Len(db) == 0 {
+			continue
+		}
+		w.Database(db, ks.Len(db), ks.Volatile(db))
+		for pos := uint64(0); pos < keyspace.ScanEnd; {
+			pos = ks.Scan(db, pos, 100, func(r data.Ref) {
+				b, remaining := e.Begin(nil, ks, r)
+				_, _ = w.Write(b)
+				for more := remaining != nil; more; {
+					b, more = e.More(b[:0], remaining, piece)
+					_, _ = w.Write(b)
+				}
+			})
+		}
+	}
+	if err := w.Close(); err != nil || int(w.Bytes()) != file.Len() {
+		t.Fatal(w.Bytes(), err)
+	}
+	return file.Bytes()
+}
+
+const testShards = 4
+
+func shardOf(in uint16) int { return int(in) * testShards / slot.Count }
+
+// load reads a file into as many keyspaces, with the seed of the engine tests.
+func load(file []byte, now int64, cfg *engine.Config) ([]*keyspace.Keyspace, *rdb.Summary, error) {
+	all, imports := make([]*keyspace.Keyspace, testShards), make([]*keyspace.Import, testShards)
+	for i := range all {
+		all[i] = keyspace.New(i*slot.Count/testShards, slot.Count/testShards, 1)
+		all[i].Advance(now)
+		imports[i] = keyspace.NewImport(all[i], shard.Makers())
+	}
+	s, err := rdb.Read(bytes.NewReader(file), rdb.Options{
+		Config: cfg, Now: now, Shards: testShards, Shard: shardOf,
+		Emit: func(i int, ops []byte) ([]byte, error) { return ops, imports[i].Apply(ops) },
+	})
+	for _, m := range imports {
+		m.Finish()
+	}
+	return all, s, err
+}
+
+// same holds all keys of a shard against those that were loaded.
+func same(t *testing.T, ks *keyspace.Keyspace, all []*keyspace.Keyspace) {
+	t.Helper()
+	for db := range keyspace.Databases {
+		keys := 0
+		for _, other := range all {
+			keys += other.Len(db)
+		}
+		if keys != ks.Len(db) {
+			t.Errorf("database %d has %d keys, loaded %d", db, ks.Len(db), keys)
+		}
+		for pos := uint64(0); pos < keyspace.ScanEnd; {
+			pos = ks.Scan(db, pos, 100, func(r data.Ref) {
+				var k keyspace.Key
+				ks.Key(&k, db, ks.Arena.Key(r))
+				if d := ks.Difference(all[shardOf(k.Slot)], &k, 1<<30); d != "" {
+					t.Error(d)
+				}
+			})
+		}
+	}
+}
+
+type line struct {
+	db    int
+	words []string
+}
+
+// lines are commands that make keys of all kinds and encodings.
+func lines(now int64) (all []line) {
+	at := func(seconds int64) string { return fmt.Sprint(now + 1000*seconds) }
+	do := func(words ...string) { all = append(all, line{0, words}) }
+	long := strings.Repeat("abcdefgh 0123456789 ", 20000)
+	texts := []string{"", "a", "7", "-129", "40000", "-70000", "9223372036854775807", "007", "12345678901", "-2147483649", "0.5", "127", "4095",
+		"-8388608", long[:20], long[:21], long[:63], long[:64], long[:4095], long[:4096], long[:16383], long[:16384], long, strings.Repeat(long, 6)}
+	for i, val := range texts {
+		do("SET", fmt.Sprintf("string:%d", i), val)
+	}
+	do("SET", strings.Repeat("name", 5000), "v", "PXAT", at(100))
+	for i, n := range []int{1, 3, 100, 128, 129, 512, 513, 3000} {
+		words := map[string][]string{}
+		for j := range n {
+			text, number := fmt.Sprintf("element %d", j), fmt.Sprint(j*j*j*997-5)
+			do("RPUSH", fmt.Sprintf("list of %d", i), text) // one after the other, as many at once make it long earlier
+			words["texts"] = append(words["texts"], text, number)
+			words["HSET"] = append(words["HSET"], text, number, number, text)
+			words["SADD"] = append(words["SADD"], number)
+			words["ZADD"] = append(words["ZADD"], fmt.Sprint(j%7), text, fmt.Sprint(float64(j)/3), number)
+		}
+		for _, command := range []string{"HSET", "SADD", "ZADD"} {
+			do(append([]string{command, fmt.Sprintf("%s of %d", command, i)}, words[command]...)...)
+		}
+		do(append([]string{"SADD", fmt.Sprintf("texts of %d", i)}, words["texts"]...)...)
+	}
+	for i, val := range texts {
+		do("RPUSH", "texts", val)
+		do("LPUSH", fmt.Sprintf("list of text %d", i), val)
+		do("HSET", "fields", fmt.Sprint(i), val)
+		do("HSET", fmt.Sprintf("hash of text %d", i), val, "v", "v", val)
+		do("SADD", fmt.Sprintf("set of text %d", i), val)
+		do("ZADD", fmt.Sprintf("zset of text %d", i), "-1.5", val)
+	}
+	for i := range 400 {
+		id := fmt.Sprintf("%d-%d", 1+i*i*1000, i%3)
+		do("XADD", "stream", id, "n", fmt.Sprint(i*i*i-7), "text", texts[i%20])
+		do("XADD", "stream of others", id, fmt.Sprint(i), "", "b", "\x00")
+	}
+	do("XADD", "stream", "18446744073709551615-1", "big", long)
+	do("XDEL", "stream", "1-0", "1001-1")
+	do("XTRIM", "stream", "MAXLEN", "250")
+	do("XGROUP", "CREATE", "stream", "g", "70000001-1", "ENTRIESREAD", "5")
+	do("XGROUP", "CREATE", "stream", "", "0")
+	do("XGROUP", "CREATE", "empty stream", "g", "$", "MKSTREAM")
+	do("ZADD", "scores", "inf", "a", "-inf", "b", "1e300", "c", "-0.1", "d", "1e-5", "e", "17", "f", "0", "g")
+	do("PEXPIREAT", "scores", at(1000))
+	all = append(all, line{3, []string{"SET", "12", "v", "PXAT", at(50)}}, line{15, []string{"SADD", "s", "a", "b"}})
+	return all
+}
+
+// fill gives a shard keys of all kinds and encodings.
+func fill(h *enginetest.Harness) {
+	for _, l := range lines(h.Now) {
+		h.DB = l.db
+		h.DoArgs(l.words...)
+	}
+	h.DB = 0
+}
+
+// deliver makes entries pending for consumers.
+func deliver(h *enginetest.Harness) {
+	h.Do("~xreadgroup stream > 20 g alice")
+	h.Do("~xreadgroup stream > 200 g bob")
+	h.Do("XGROUP CREATECONSUMER stream g carol")
+	h.Do("XCLAIM stream g bob 0 18446744073709551615-1 FORCE IDLE 7000 RETRYCOUNT 70000")
+}
+
+func TestFilesAreReadAgain(t *testing.T) {
+	for _, e := range []*rdb.Encoder{{}, {NoCompression: true}, {Access: true}, {Access: true, LFU: true}} {
+		h := enginetest.New(t, shard.Commands())
+		fill(h)
+		deliver(h)
+		file := save(t, h.Engine.KS, e, 10000)
+		all, s, err := load(file, h.Now, h.Config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.Version != rdb.Version || s.Properties["redis-ver"] != "7.0.15" || s.Bytes != int64(len(file)) {
+			t.Errorf("%+v", s)
+		}
+		same(t, h.Engine.KS, all)
+		if _, s, err := load(file, h.Now+50000, h.Config); err != nil || s.Expired != 1 {
+			t.Errorf("%d keys have expired, want 1, %v", s.Expired, err)
+		}
+	}
+}
+
+func TestDamageIsFound(t *testing.T) {
+	h := enginetest.New(t, shard.Commands())
+	h.Do("SET key value")
+	file := save(t, h.Engine.KS, &rdb.Encoder{}, 1000)
+	for i := range file {
+		if _, _, err := load(file[:i], h.Now, h.Config); !errors.As(err, new(*rdb.Error)) {
+			t.Errorf("the first %d bytes were taken: %v", i, err)
+		}
+		damaged := bytes.Clone(file)
+		damaged[i] ^= 4
+		if _, _, err := load(damaged, h.Now, h.Config); err == nil {
+			t.Errorf("damage of byte %d was not found", i)
+		}
+	}
+}

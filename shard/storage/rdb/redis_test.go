@@ -1,0 +1,131 @@
+package rdb_test
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/storage/rdb"
+)
+
+// startRedis starts a redis-server that reads file, if there is one, or skips; TROUPE_REQUIRE_REDIS=1 makes the skip
+// a failure.
+func startRedis(t *testing.T, file []byte, options ...string) (c *redis.Client, dir string) {
+	t.Helper()
+	bin, err := exec.LookPath("redis-server")
+	if err != nil {
+		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
+			t.Fatal("redis-server is required and not installed")
+		}
+		t.Skip("redis-server is not installed")
+	}
+	if dir, err = os.MkdirTemp("", "troupe"); err != nil { // t.TempDir's names are too long for sockets
+		t.Fatal(err)
+	}
+	if file != nil {
+		if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	socket := filepath.Join(dir, "s")
+	var log bytes.Buffer
+	cmd := exec.Command(bin, append([]string{"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "", "--enable-debug-command", "yes"}, options...)...)
+	cmd.Stdout = &log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	c = redis.NewClient(&redis.Options{Network: "unix", Addr: socket, Protocol: 2, DisableIdentity: true, MaxRetries: -1})
+	t.Cleanup(func() {
+		_ = c.Close()
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+		_ = os.RemoveAll(dir)
+	})
+	for range 500 {
+		if err = c.Ping(t.Context()).Err(); err == nil {
+			return c, dir
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	_ = cmd.Process.Kill()
+	_ = cmd.Wait()
+	t.Fatalf("redis-server does not answer: %v\n%s", err, log.Bytes())
+	return nil, ""
+}
+
+// saved returns what redis-server saves.
+func saved(t *testing.T, c *redis.Client, dir string) []byte {
+	t.Helper()
+	if err := c.Save(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.ReadFile(filepath.Join(dir, "dump.rdb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// run runs commands in one pipeline.
+func run(t *testing.T, c *redis.Client, all []line) {
+	t.Helper()
+	_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
+		for _, l := range all {
+			args := make([]any, len(l.words))
+			for i, w := range l.words {
+				args[i] = w
+			}
+			p.Do(t.Context(), "SELECT", l.db)
+			p.Do(t.Context(), args...)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestRedisReadsOurFiles, and what it then saves is the same.
+func TestRedisReadsOurFiles(t *testing.T) {
+	h := enginetest.New(t, shard.Commands())
+	h.Now = time.Now().UnixMilli()
+	fill(h)
+	deliver(h)
+	for _, e := range []*rdb.Encoder{{}, {NoCompression: true, Access: true}} {
+		file := save(t, h.Engine.KS, e, 10000)
+		c, dir := startRedis(t, file)
+		all, _, err := load(saved(t, c, dir), h.Now, h.Config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		same(t, h.Engine.KS, all)
+		if out, err := exec.Command("redis-check-rdb", filepath.Join(dir, "dump.rdb")).CombinedOutput(); err != nil {
+			t.Errorf("redis-check-rdb: %v\n%s", err, out)
+		}
+	}
+}
+
+// TestWeReadRedisFiles: the same commands make the same keys.
+func TestWeReadRedisFiles(t *testing.T) {
+	for _, options := range [][]string{{"--rdbcompression", "no"}, {"--maxmemory-policy", "allkeys-lfu"}, {"--maxmemory-policy", "allkeys-lru"}} {
+		c, dir := startRedis(t, nil, options...)
+		h := enginetest.New(t, shard.Commands())
+		h.Now = time.Now().UnixMilli()
+		fill(h)
+		run(t, c, lines(h.Now))
+		all, s, err := load(saved(t, c, dir), h.Now, h.Config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.Properties["redis-bits"] != "64" {
+			t.Errorf("%+v", s)
+		}
+		same(t, h.Engine.KS, all)
+	}
+}

@@ -1,0 +1,157 @@
+package standby_test
+
+import (
+	"flag"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/shard"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/nodetest"
+	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/storage/changelog"
+	"github.com/troupedb/troupe/shard/storage/standby"
+)
+
+// More: go test ./shard/storage/standby -seeds 1000
+var seeds = flag.Uint64("seeds", 12, "how many histories TestStandby tries")
+
+// link carries frames to a standby at once.
+type link struct {
+	t  *testing.T
+	to *standby.Standby
+}
+
+func (l *link) Send(frame []byte) error {
+	if done, err := l.to.TryApplyInline(frame); done || err != nil {
+		return err
+	}
+	return l.to.Apply(slices.Clone(frame))
+}
+
+func (l *link) Enqueue(frame []byte) {
+	if err := l.Send(frame); err != nil {
+		l.t.Error(err)
+	}
+}
+
+// move makes a shard go to another node and come back, while others work.
+func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
+	t.Helper()
+	there := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Closed = true })
+	here := n.Clients[i].Engine
+	for k, pair := range [][2]*engine.Engine{{here, there.Engine}, {there.Engine, here}} {
+		from, to, number := pair[0], pair[1], number+uint64(k)
+		n.DecideAll(true)
+		from.BeginExport(number)
+		to.BeginImport(number, shard.Makers())
+		from.Seal()
+		for done := false; !done; {
+			var chunk []byte
+			if chunk, done = from.ExportChunk(number, 1000); chunk != nil {
+				if err := to.ImportChunk(chunk); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for range 3 {
+				n.Change((i + 1) % len(n.Shards))
+			}
+		}
+		from.Close()
+		from.EndExport(false)
+		if err := to.EndImport(there.Now); err != nil {
+			t.Fatal(err)
+		}
+		to.Open(epoch + uint64(k))
+	}
+}
+
+// TestStandby: a copy that began at any time is equal to its node at any later time, with what sagas have prepared
+// apart, also after shards have moved.
+func TestStandby(t *testing.T) {
+	for seed := range *seeds {
+		r := rand.New(rand.NewPCG(seed, 7))
+		log := changelog.New()
+		n := nodetest.New(t, r, log, 3, func(_ int, c *enginetest.Harness) { c.Engine.Open(1) })
+		work := func(most int) {
+			for range r.IntN(most) {
+				n.RandomOp()
+			}
+			log.Flush()
+		}
+		work(2000)
+		n.DecideAll(true) // what was prepared before would have to end first, as nothing here ends it while Fill waits
+		s := standby.New(shard.Makers(), nil)
+		l := &link{t, s}
+		reader := log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
+			l.Enqueue(append(standby.AppendRecordsHeader(nil, end), records...))
+			r.Commit(end)
+		})
+		load := func() uint64 {
+			work(20)
+			return 0
+		}
+		for _, h := range n.Shards {
+			work(100)
+			if err := standby.FullSync(t.Context(), h, reader, l, load); err != nil {
+				t.Fatal(err)
+			}
+		}
+		work(1000)
+		if r.IntN(2) == 0 {
+			for k := range uint64(1 + r.IntN(2)) {
+				move(t, n, r.IntN(3), 10+2*k, 10+2*k)
+				work(300)
+			}
+		}
+		standby.SendExpireOutcomes(log.Last(), l)
+		work(50)
+		n.DecideAll(false)
+		for at := range topology.SlotCount / 16 {
+			standby.SendDigest(n.Shards[at%3], 16*at+int(seed%16), log, l)
+		}
+		work(50)
+		reader.Close()
+		all, err := s.Finish()
+		if err != nil || s.Diverged.Load() {
+			t.Fatalf("seed %d: %v, differs: %v", seed, err, s.Diverged.Load())
+		}
+		var prepared []changelog.Saga
+		for _, p := range all.Prepared {
+			prepared = append(prepared, p.Saga)
+		}
+		if want := n.Prepared(); !slices.Equal(prepared, want) {
+			t.Errorf("seed %d: prepared are %v, not %v", seed, prepared, want)
+		}
+		n.DecideAll(false)
+		for i, c := range n.Clients {
+			if d := c.Engine.KS.Differences(all.Shards[i].KS, math.MaxInt); d != "" || all.Shards[i].Epoch != c.Engine.Epoch() {
+				t.Fatalf("seed %d, shard %d, epoch %d: %s", seed, i, all.Shards[i].Epoch, d)
+			}
+		}
+		all.Close()
+	}
+}
+
+// TestDigest: each change of a value changes its slot's digest, and one that is undone does not.
+func TestDigest(t *testing.T) {
+	h := enginetest.New(t, shard.Commands())
+	h.Config.HashMaxEntries, h.Config.SetMaxIntset, h.Config.ZSetMaxEntries, h.Config.ListMaxSize = 2, 2, 2, 9
+	digest := func() uint64 { return h.Engine.KS.Digest(int(slot.Of([]byte("{k}")))) }
+	seen := map[uint64]string{digest(): "nothing"}
+	for _, line := range []string{
+		"SET {k}s 1", "SET {k}s a", "APPEND {k}s b", "EXPIRE {k}s 100", "HSET {k}h a 1", "HSET {k}h b 2 c 3 d 4", "HSET {k}h b 3", "RPUSH {k}l a b c d e f",
+		"LSET {k}l 3 x", "LREM {k}l 1 x", "SADD {k}t a b c d", "SREM {k}t a", "ZADD {k}z 1 a 2 b 3 c", "ZINCRBY {k}z 1 a", "XADD {k}x 1-1 a b", "XADD {k}x 1-2 a c",
+		"XGROUP CREATE {k}x g 0", "SELECT 1",
+	} {
+		h.Do(line)
+		if before, known := seen[digest()]; known != (line == "SELECT 1") {
+			t.Errorf("after %s the digest is that after %s", line, before)
+		}
+		seen[digest()] = line
+	}
+}
