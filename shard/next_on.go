@@ -5,7 +5,7 @@ package shard
 import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/str"
+	"github.com/troupedb/troupe/shard/types/str"
 )
 
 // A build with the tag "next" stands for a later version, in tests of clusters that are

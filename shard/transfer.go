@@ -1,12 +1,12 @@
 package shard
 
 import (
-	"github.com/troupedb/troupe/shard/hash"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/list"
-	"github.com/troupedb/troupe/shard/set"
-	"github.com/troupedb/troupe/shard/stream"
-	"github.com/troupedb/troupe/shard/zset"
+	"github.com/troupedb/troupe/shard/types/hash"
+	"github.com/troupedb/troupe/shard/types/list"
+	"github.com/troupedb/troupe/shard/types/set"
+	"github.com/troupedb/troupe/shard/types/stream"
+	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 // Makers make the values of compound types that come from another node.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/stream"
+	"github.com/troupedb/troupe/shard/types/stream"
 )
 
 // numbered returns n arguments, each made from the format and its number.

@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/geo"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/zset"
+	"github.com/troupedb/troupe/shard/types/geo"
+	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 var geoCommands = []saga.Command{

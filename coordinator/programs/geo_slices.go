@@ -6,9 +6,9 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/data/num"
-	"github.com/troupedb/troupe/shard/geo"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/zset"
+	"github.com/troupedb/troupe/shard/types/geo"
+	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 // searchSlices returns what a search finds that is to be stored, or writes the error. A large search goes in slices, see Slices.

@@ -4,8 +4,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/hll"
-	"github.com/troupedb/troupe/shard/hyperloglog"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/hyperloglog"
 )
 
 var hyperloglogCommands = []saga.Command{

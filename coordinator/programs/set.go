@@ -3,7 +3,7 @@ package programs
 import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/set"
+	"github.com/troupedb/troupe/shard/types/set"
 )
 
 var setCommands = []saga.Command{

@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
-	"github.com/troupedb/troupe/shard/set"
+	"github.com/troupedb/troupe/shard/types/set"
 )
 
 var sdiffSpec = command.Spec{

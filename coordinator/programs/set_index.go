@@ -5,7 +5,7 @@ import (
 	"math/bits"
 
 	"github.com/troupedb/troupe/coordinator/saga"
-	"github.com/troupedb/troupe/shard/set"
+	"github.com/troupedb/troupe/shard/types/set"
 	"github.com/zeebo/xxh3"
 )
 

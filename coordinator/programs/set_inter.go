@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/set"
+	"github.com/troupedb/troupe/shard/types/set"
 )
 
 var sinterSpec = command.Spec{

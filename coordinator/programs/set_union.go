@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/set"
+	"github.com/troupedb/troupe/shard/types/set"
 )
 
 var sunionSpec = command.Spec{

@@ -4,8 +4,8 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/set"
-	"github.com/troupedb/troupe/shard/sort"
+	"github.com/troupedb/troupe/shard/types/set"
+	"github.com/troupedb/troupe/shard/types/sort"
 )
 
 // sliceBytes is about how many bytes a step handles at most, if elements are long.

@@ -7,9 +7,9 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/list"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/sort"
+	"github.com/troupedb/troupe/shard/types/list"
+	"github.com/troupedb/troupe/shard/types/sort"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/troupedb/troupe/shard/hash"
 	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/hash"
 )
 
 // lookup is the keys that patterns make of elements, one of each, and the fields that are

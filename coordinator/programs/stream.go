@@ -4,7 +4,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/stream"
+	"github.com/troupedb/troupe/shard/types/stream"
 )
 
 // The commands on several streams, and those that have no key.

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/str"
+	"github.com/troupedb/troupe/shard/types/str"
 )
 
 var stringCommands = []saga.Command{

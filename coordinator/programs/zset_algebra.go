@@ -8,8 +8,8 @@ import (
 
 	"github.com/troupedb/troupe/coordinator/saga"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/set"
-	"github.com/troupedb/troupe/shard/zset"
+	"github.com/troupedb/troupe/shard/types/set"
+	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 // zsetElement is an element of an outcome in the making. The member is a view

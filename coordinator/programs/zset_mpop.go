@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/zset"
+	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 var zmpopSpec = command.Spec{

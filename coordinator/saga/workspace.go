@@ -7,10 +7,10 @@ import (
 	"github.com/troupedb/troupe/shard/argbuf"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/generic"
 	"github.com/troupedb/troupe/shard/keyspace"
 	"github.com/troupedb/troupe/shard/reply"
 	"github.com/troupedb/troupe/shard/slot"
+	"github.com/troupedb/troupe/shard/types/generic"
 )
 
 // workspace is a private copy of keys that a script uses, at the coordinator. With it a script

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/feed"
-	"github.com/troupedb/troupe/shard/propagate"
+	"github.com/troupedb/troupe/shard/feed/propagate"
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/engine"
-	"github.com/troupedb/troupe/shard/set"
-	"github.com/troupedb/troupe/shard/zset"
+	"github.com/troupedb/troupe/shard/types/set"
+	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 // A value that is stored slice by slice is there as a whole once the saga has committed. If that is aborted, the key is as it was.

@@ -10,13 +10,13 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
-	"github.com/troupedb/troupe/shard/list"
 	"github.com/troupedb/troupe/shard/locks"
 	"github.com/troupedb/troupe/shard/reply"
-	"github.com/troupedb/troupe/shard/set"
 	"github.com/troupedb/troupe/shard/slot"
-	"github.com/troupedb/troupe/shard/str"
-	"github.com/troupedb/troupe/shard/zset"
+	"github.com/troupedb/troupe/shard/types/list"
+	"github.com/troupedb/troupe/shard/types/set"
+	"github.com/troupedb/troupe/shard/types/str"
+	"github.com/troupedb/troupe/shard/types/zset"
 )
 
 // part is a shard of which it is written down how its tasks end, and what it tells

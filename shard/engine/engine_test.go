@@ -8,10 +8,10 @@ import (
 
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/enginetest"
-	"github.com/troupedb/troupe/shard/generic"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/list"
-	"github.com/troupedb/troupe/shard/str"
+	"github.com/troupedb/troupe/shard/types/generic"
+	"github.com/troupedb/troupe/shard/types/list"
+	"github.com/troupedb/troupe/shard/types/str"
 )
 
 func newHarness(t testing.TB) *enginetest.Harness {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/troupedb/troupe/shard/enginetest"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/str"
+	"github.com/troupedb/troupe/shard/types/str"
 )
 
 func TestDo(t *testing.T) {

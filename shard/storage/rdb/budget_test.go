@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/stream"
+	"github.com/troupedb/troupe/shard/types/stream"
 )
 
 // forgedStream returns a stream whose nodes each have entries with the given fields, all with empty values.

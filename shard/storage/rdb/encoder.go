@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/list"
-	"github.com/troupedb/troupe/shard/stream"
+	"github.com/troupedb/troupe/shard/types/list"
+	"github.com/troupedb/troupe/shard/types/stream"
 )
 
 // Encoder writes keys and values of keyspaces in the format of RDB files. The caller owns the keyspaces

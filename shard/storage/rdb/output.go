@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/list"
-	"github.com/troupedb/troupe/shard/zset"
+	"github.com/troupedb/troupe/shard/types/list"
+	"github.com/troupedb/troupe/shard/types/zset"
 	"github.com/zeebo/xxh3"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/listpack"
 	"github.com/troupedb/troupe/shard/data/num"
 	"github.com/troupedb/troupe/shard/keyspace"
-	"github.com/troupedb/troupe/shard/stream"
+	"github.com/troupedb/troupe/shard/types/stream"
 )
 
 // A stream is nodes, each the ID of its first entry and a listpack, then what the stream knows of its entries, and

@@ -1,0 +1,162 @@
+package propagate
+
+import (
+	"slices"
+
+	"github.com/troupedb/troupe/shard/argbuf"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/feed"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/set"
+	"github.com/troupedb/troupe/shard/types/stream"
+	"github.com/troupedb/troupe/shard/types/zset"
+)
+
+// rules are by the full names of commands and steps.
+var rules = map[string]rule{
+	"set":          {emit: setString},
+	"setex":        {emit: setWithExpiry(3)},
+	"psetex":       {emit: setWithExpiry(3)},
+	"getset":       {emit: renamedTo("SET", 2, feed.Plain)},
+	"getdel":       {emit: renamedTo("DEL", 1, feed.Plain)},
+	"getex":        {emit: expiry},
+	"expire":       {emit: expiry},
+	"pexpire":      {emit: expiry},
+	"expireat":     {emit: expiry},
+	"pexpireat":    {emit: expiry},
+	"incrbyfloat":  {emit: func(c *call) { c.emit("SET", bulks(c.reply)[0], []byte("KEEPTTL")) }},
+	"hincrbyfloat": {emit: func(c *call) { c.emit("HSET", c.args[2], bulks(c.reply)[0]) }},
+	"spop":         {emit: func(c *call) { c.emit("SREM", bulks(c.reply)...) }},
+	"xadd":         {emit: func(c *call) { c.emit("XADD", streamOf(c).ExactAddArgs(c.args[2:])...) }},
+	"xtrim":        {emit: func(c *call) { c.emit("XTRIM", streamOf(c).ExactTrimArgs()...) }},
+	"xclaim":       {emit: delivered, detailed: true},
+	"xautoclaim":   {emit: delivered, detailed: true},
+	"~xreadgroup":  {emit: delivered, detailed: true},
+	"~xserve":      {emit: delivered, detailed: true},
+
+	"~set":       {emit: renamedTo("MSET", 2, feed.Mergeable)},
+	"~settext":   {emit: renamedTo("SET", 2, feed.Plain)},
+	"~del":       {emit: renamedTo("DEL", 1, feed.Mergeable)},
+	"~rename":    {emit: renamedTo("RENAME", 2, feed.Plain)},
+	"~move":      {emit: renamedTo("MOVE", 2, feed.Plain)},
+	"~pfcount":   {emit: renamedTo("PFCOUNT", 1, feed.Plain)},
+	"~flushdb":   {emit: renamedTo("FLUSHDB", 0, feed.AllShards), always: true},
+	"~flushall":  {emit: renamedTo("FLUSHALL", 0, feed.AllShards), always: true},
+	"~swapdb":    {emit: renamedTo("SWAPDB", 2, feed.AllShards), always: true},
+	"~lpopfirst": {emit: pop("RIGHT", "RPOP", "LPOP")},
+	"~zpop":      {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
+	"~zmpop":     {emit: pop(zset.MaxArg, "ZPOPMAX", "ZPOPMIN")},
+	"~lrotate":   {emit: func(c *call) { c.emit("LMOVE", c.args[1:4]...) }},
+
+	// These build a large value in many steps. To send it whole after each would take quadratic time.
+	"~lextend": {emit: func(c *call) { c.emit("RPUSH", argbuf.Packed(c.args[2]).Args()...) }},
+	"~sextend": {emit: extendSet},
+	"~zextend": {emit: extendSortedSet},
+	"~fill":    {emit: afterFill, always: true},
+	"~load":    {emit: afterLoad, always: true},
+}
+
+// as returns the rule of a command that is another one with its first n arguments.
+func renamedTo(name string, n int, flag feed.Flag) func(*call) {
+	return func(c *call) { c.Add(flag, c.key.DB, name, c.args[1:1+n]...) }
+}
+
+// bulks returns the strings of a reply.
+func bulks(b []byte) (all [][]byte) {
+	for len(b) > 0 {
+		var v reply.Value
+		if v, b = reply.Parse(b); v.Kind == '$' {
+			all = append(all, v.Bulk)
+		}
+	}
+	return all
+}
+
+func setString(c *call) {
+	switch options := c.args[3:]; {
+	case len(options) == 0:
+		verbatim(c)
+	case c.ks.Expiry(c.record()) != 0 && !slices.ContainsFunc(options, isKeyword("KEEPTTL")):
+		setWithExpiry(2)(c)
+	default:
+		c.emit("SET", slices.Insert(slices.DeleteFunc(slices.Clone(options), isKeyword("GET")), 0, c.args[2])...)
+	}
+}
+
+// setWithExpiry returns the rule of a command that sets the string at this argument, and a time to live.
+func setWithExpiry(value int) func(*call) {
+	return func(c *call) { c.emit("SET", c.args[value], []byte("PXAT"), integer(c.ks.Expiry(c.record()))) }
+}
+
+func expiry(c *call) {
+	switch r := c.record(); {
+	case r == 0:
+		c.emit("DEL")
+	case c.ks.Expiry(r) == 0:
+		c.emit("PERSIST")
+	case c.name == "GETEX":
+		c.emit("PEXPIREAT", integer(c.ks.Expiry(r)))
+	default:
+		c.emit("PEXPIREAT", append([][]byte{integer(c.ks.Expiry(r))}, c.args[3:]...)...)
+	}
+}
+
+// pop returns the rule of a step with a key, an end and perhaps a count. With a count it replies with the key and an array
+// of what it has popped.
+func pop(end, ifMatch, otherwise string) func(*call) {
+	return func(c *call) {
+		name := otherwise
+		if isKeyword(end)(c.args[2]) {
+			name = ifMatch
+		}
+		if len(c.args) == 3 {
+			c.emit(name)
+			return
+		}
+		_, rest := reply.Parse(c.reply)
+		_, rest = reply.Parse(rest)
+		popped, _ := reply.Parse(rest)
+		c.emit(name, integer(int64(popped.Len)))
+	}
+}
+
+func extendSet(c *call) {
+	var all [][]byte
+	for members := set.Members(c.args[2]).Parse(); members.Left > 0; {
+		member, _ := members.Next()
+		all = append(all, member)
+	}
+	if len(all) > 0 {
+		c.emit("SADD", all...)
+	}
+}
+
+func extendSortedSet(c *call) {
+	var all [][]byte
+	for pair := range slices.Chunk(c.args[2:], 2) {
+		all = append(all, num.AppendDouble(nil, zset.ScoreOf(pair[1])), pair[0])
+	}
+	if len(all) > 0 {
+		c.emit("ZADD", all...)
+	}
+}
+
+// filled sends the key after the last step, which has an event.
+func afterFill(c *call) {
+	if len(c.args) > 3 {
+		wholeKey(c)
+	}
+}
+
+// loaded sends the key after the last step, which has the options of RESTORE.
+func afterLoad(c *call) {
+	if len(c.args) >= 5 {
+		restore(c, c.args[5:]...)
+	}
+}
+
+func streamOf(c *call) *stream.Stream { return c.ks.Object(c.record()).(*stream.Stream) }
+
+func delivered(c *call) {
+	streamOf(c).PropagateDeliveries(c.key.Name, c.Parts, func(name string, args ...[]byte) { c.Add(feed.Plain, c.key.DB, name, args...) })
+}

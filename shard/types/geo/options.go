@@ -1,0 +1,211 @@
+package geo
+
+import (
+	"github.com/troupedb/troupe/shard/data/geohash"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/reply"
+	"github.com/troupedb/troupe/shard/types/zset"
+)
+
+const (
+	errRadius         reply.Error = "ERR need numeric radius"
+	errWidth          reply.Error = "ERR need numeric width"
+	errHeight         reply.Error = "ERR need numeric height"
+	errNegative       reply.Error = "ERR radius cannot be negative"
+	errNegativeBox    reply.Error = "ERR height or width cannot be negative"
+	errMember         reply.Error = "ERR could not decode requested zset member"
+	errCount          reply.Error = "ERR COUNT must be > 0"
+	errAny            reply.Error = "ERR the ANY argument requires COUNT argument"
+	errStoreWith      reply.Error = "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
+	errSearchWith     reply.Error = "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
+	errCenterRequired             = "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for "
+	errShapeRequired              = "ERR exactly one of BYRADIUS and BYBOX can be specified for "
+)
+
+// order is how results are sorted.
+type order int
+
+const (
+	unsorted order = iota
+	nearest
+	farthest
+)
+
+// options are a search's. Callers set the first four, which say what command it is.
+type options struct {
+	isSearch bool // GEOSEARCH or GEOSEARCHSTORE; else GEORADIUS and its kin
+	byMember bool // GEORADIUSBYMEMBER
+	readOnly bool // GEORADIUS_RO and GEORADIUSBYMEMBER_RO, which do not know STORE
+	store    bool // the results are stored
+
+	shape                         geohash.Shape
+	meters                        float64 // of the unit
+	hasCenter, hasShape           bool    // are given
+	withDist, withHash, withCoord bool
+	any, storeDist                bool
+	count                         int64 // 0: all
+	order                         order
+}
+
+// parse reads the arguments, or writes the error. z has no elements if there is no key, and then no member is looked for.
+func (o *options) parse(c *engine.Ctx, z *zset.ZSet, exists bool) bool {
+	i := 2
+	if !o.isSearch {
+		ok := false
+		if i, ok = o.parseCircle(c, z, exists); !ok {
+			return false
+		}
+	}
+	for i < len(c.Args) {
+		n, ok := o.parseOption(c, z, exists, i)
+		if !ok {
+			return false
+		}
+		i += n
+	}
+	if errReply := o.check(c); errReply != "" {
+		c.Out.Error(errReply)
+		return false
+	}
+	if o.count != 0 && o.order == unsorted && !o.any {
+		o.order = nearest
+	}
+	return true
+}
+
+// circle reads the center and the radius of GEORADIUS or GEORADIUSBYMEMBER, and returns where the options begin.
+func (o *options) parseCircle(c *engine.Ctx, z *zset.ZSet, exists bool) (next int, ok bool) {
+	if !o.byMember {
+		if o.shape.Center, ok = point(c, 2); !ok {
+			return 0, false
+		}
+		return 6, o.parseRadius(c, 4)
+	}
+	if !exists {
+		return 5, true
+	}
+	return 5, o.parseMember(c, z, 2) && o.parseRadius(c, 3)
+}
+
+func (o *options) parseMember(c *engine.Ctx, z *zset.ZSet, i int) (ok bool) {
+	if o.shape.Center, ok = pointOf(z, c.Args[i]); !ok {
+		c.Out.Error(errMember)
+	}
+	return ok
+}
+
+func (o *options) parseRadius(c *engine.Ctx, i int) (ok bool) {
+	r, ok := length(c, i, errRadius)
+	if !ok {
+		return false
+	}
+	if r < 0 {
+		c.Out.Error(errNegative)
+		return false
+	}
+	o.meters, ok = unit(c, i+1)
+	o.shape.Radius = r * o.meters
+	return ok
+}
+
+func (o *options) parseBox(c *engine.Ctx, i int) bool {
+	w, ok := length(c, i, errWidth)
+	if !ok {
+		return false
+	}
+	h, ok := length(c, i+1, errHeight)
+	if !ok {
+		return false
+	}
+	if w < 0 || h < 0 {
+		c.Out.Error(errNegativeBox)
+		return false
+	}
+	o.meters, ok = unit(c, i+2)
+	o.shape.Box, o.shape.Width, o.shape.Height = true, w*o.meters, h*o.meters
+	return ok
+}
+
+func length(c *engine.Ctx, i int, errReply reply.Error) (float64, bool) {
+	f, ok := num.ParseFloat(c.Args[i])
+	if !ok {
+		c.Out.Error(errReply)
+	}
+	return f, ok
+}
+
+// option reads the option at argument i, and returns how many words it has.
+func (o *options) parseOption(c *engine.Ctx, z *zset.ZSet, exists bool, i int) (consumed int, ok bool) {
+	left := len(c.Args) - 1 - i
+	switch {
+	case c.ArgIs(i, "WITHDIST"):
+		o.withDist = true
+	case c.ArgIs(i, "WITHHASH"):
+		o.withHash = true
+	case c.ArgIs(i, "WITHCOORD"):
+		o.withCoord = true
+	case c.ArgIs(i, "ANY"):
+		o.any = true
+	case c.ArgIs(i, "ASC"):
+		o.order = nearest
+	case c.ArgIs(i, "DESC"):
+		o.order = farthest
+	case c.ArgIs(i, "COUNT") && left >= 1:
+		if o.count, ok = c.Int(i + 1); ok && o.count <= 0 {
+			c.Out.Error(errCount)
+			ok = false
+		}
+		return 2, ok
+	case !o.isSearch && !o.readOnly && left >= 1 && (c.ArgIs(i, "STORE") || c.ArgIs(i, "STOREDIST")):
+		o.store, o.storeDist = true, c.ArgIs(i, "STOREDIST")
+		return 2, true
+	case o.isSearch && o.store && c.ArgIs(i, "STOREDIST"):
+		o.storeDist = true
+	case o.isSearch:
+		return o.parseArea(c, z, exists, i, left)
+	default:
+		c.Out.Error(reply.ErrSyntax)
+		return 0, false
+	}
+	return 1, true
+}
+
+// area reads an option that says what GEOSEARCH covers. Of two centers or shapes the second must be of the same sort.
+func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, left int) (consumed int, ok bool) {
+	byMember, box := o.byMember, o.shape.Box
+	switch {
+	case c.ArgIs(i, "FROMMEMBER") && left >= 1 && (!o.hasCenter || byMember):
+		o.hasCenter, o.byMember = true, true
+		return 2, !exists || o.parseMember(c, z, i+1)
+	case c.ArgIs(i, "FROMLONLAT") && left >= 2 && !byMember:
+		o.hasCenter = true
+		o.shape.Center, ok = point(c, i+1)
+		return 3, ok
+	case c.ArgIs(i, "BYRADIUS") && left >= 2 && !box:
+		o.hasShape = true
+		return 3, o.parseRadius(c, i+1)
+	case c.ArgIs(i, "BYBOX") && left >= 3 && (!o.hasShape || box):
+		o.hasShape = true
+		return 4, o.parseBox(c, i+1)
+	}
+	c.Out.Error(reply.ErrSyntax)
+	return 0, false
+}
+
+// check finds options that do not go together.
+func (o *options) check(c *engine.Ctx) reply.Error {
+	switch with := o.withDist || o.withHash || o.withCoord; {
+	case with && o.store && o.isSearch:
+		return errSearchWith
+	case with && o.store:
+		return errStoreWith
+	case o.isSearch && !o.hasCenter:
+		return errCenterRequired + reply.Error(reply.Text(c.Args[0]))
+	case o.isSearch && !o.hasShape:
+		return errShapeRequired + reply.Error(reply.Text(c.Args[0]))
+	case o.any && o.count == 0:
+		return errAny
+	}
+	return ""
+}

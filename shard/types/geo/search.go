@@ -1,0 +1,150 @@
+package geo
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/troupedb/troupe/shard/data/geohash"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/types/zset"
+)
+
+// found is a member that a search has found.
+type match struct {
+	from, to int // of its name, in results.names
+	score    float64
+	distance float64 // metres
+	point    geohash.Point
+}
+
+// results are what a search has found.
+type results struct {
+	names []byte
+	list  []match
+}
+
+// search is GEOSEARCH and its kin.
+func search(c *engine.Ctx, o options) {
+	z, exists, ok := find(c)
+	if !ok || !o.parse(c, &z, exists) {
+		return
+	}
+	if !exists {
+		c.Out.Array(0)
+		return
+	}
+	r := results{list: make([]match, 0, 32)}
+	if !r.collect(c, &z, &o) {
+		return
+	}
+	switch o.order {
+	case nearest:
+		slices.SortStableFunc(r.list, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
+	case farthest:
+		slices.SortStableFunc(r.list, func(a, b match) int { return cmp.Compare(b.distance, a.distance) })
+	}
+	if o.count > 0 && o.count < int64(len(r.list)) {
+		r.list = r.list[:o.count]
+	}
+	if o.store {
+		r.writeEntries(c, &o)
+		return
+	}
+	r.write(c, &o)
+}
+
+// collect finds all members that the shape covers; with ANY it ends once there are enough. false: it takes too long here.
+func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
+	visited := 0
+	ok = true
+	enough := func() bool { return o.any && int64(len(r.list)) >= o.count }
+	scores := z.ScoreSeeker(make([]zset.ScoreOffset, 0, 128))
+	ruler := o.shape.Ruler()
+	o.shape.Ranges(func(min, max float64) bool {
+		for at := scores.Seek(min); at.Valid() && at.Score() < max; at.Next() {
+			if visited++; visited%costCheckInterval == 0 && c.ExceedsBudget(visited*candidateCost) {
+				ok = false
+				return false
+			}
+			p := geohash.Decode(at.Score())
+			if d, ok := ruler.Distance(p); ok {
+				from := len(r.names)
+				r.names = append(r.names, at.Member()...)
+				r.list = append(r.list, match{from, len(r.names), at.Score(), d, p})
+				if enough() {
+					return false
+				}
+			}
+		}
+		return true
+	})
+	return ok
+}
+
+const (
+	// lookEvery is after how many members collect looks whether it takes too long.
+	costCheckInterval = 1024
+	// metAsRead is how many elements are read in the time in which collect looks at one.
+	candidateCost = 16
+)
+
+func (r *results) write(c *engine.Ctx, o *options) {
+	parts := 1
+	for _, with := range []bool{o.withDist, o.withHash, o.withCoord} {
+		if with {
+			parts++
+		}
+	}
+	c.Out.Array(len(r.list))
+	for i := range r.list {
+		f := &r.list[i]
+		if parts > 1 {
+			c.Out.Array(parts)
+		}
+		c.Out.Bulk(r.names[f.from:f.to])
+		if o.withDist {
+			writeDistance(c, f.distance/o.meters)
+		}
+		if o.withHash {
+			c.Out.Int(int64(f.score))
+		}
+		if o.withCoord {
+			writePoint(c, f.point)
+		}
+	}
+}
+
+// writeEntries writes members and scores as steps carry them.
+func (r *results) writeEntries(c *engine.Ctx, o *options) {
+	c.Out.Array(2 * len(r.list))
+	var scratch [zset.ScoreBytes]byte
+	for i := range r.list {
+		f := &r.list[i]
+		score := f.score
+		if o.storeDist {
+			score = geohash.ExactDistance(o.shape.Center, f.point) / o.meters
+		}
+		c.Out.Bulk(r.names[f.from:f.to])
+		c.Out.Bulk(zset.AppendScore(scratch[:0], score))
+	}
+}
+
+func writePoint(c *engine.Ctx, p geohash.Point) {
+	c.Out.Array(2)
+	c.Out.Coordinate(p.Lon)
+	c.Out.Coordinate(p.Lat)
+}
+
+// writeDistance writes d with four digits after the point.
+func writeDistance(c *engine.Ctx, d float64) {
+	const digits = 4
+	n := int64(math.RoundToEven(d * 10000))
+	var scratch [32]byte
+	text := num.AppendInt(scratch[:0], n)
+	for len(text) <= digits {
+		text = slices.Insert(text, 0, '0')
+	}
+	c.Out.Bulk(slices.Insert(text, len(text)-digits, '.'))
+}

@@ -1,0 +1,136 @@
+package geo
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/troupedb/troupe/shard/command"
+	"github.com/troupedb/troupe/shard/data/geohash"
+	"github.com/troupedb/troupe/shard/data/num"
+	"github.com/troupedb/troupe/shard/engine"
+	"github.com/troupedb/troupe/shard/types/zset"
+)
+
+// Slice is the step that does a part of a search whose results are stored: ~geoslice <key> <most> <place> <step> <argument> …, with
+// the name of the step that does all of it, and its arguments behind the key. It looks at so many members from the place on, which
+// is empty at first.
+const ChunkStep = "~geoslice"
+
+var chunkSpec = command.Spec{
+	Name: ChunkStep, Number: 467, Group: command.GroupGeo, Arity: -5, Flags: command.ReadOnly | command.Internal,
+	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSingle,
+}
+
+// Sliced is an answer to Slice.
+type Chunk struct {
+	Next     []byte // the next place, nil: there is none
+	Count    int64  // how many results are wanted, 0: all
+	Any      bool   // whichever they are
+	Farthest bool   // else the nearest
+	Found    []byte // of each: member, score, and distance as a score, as bulk strings
+}
+
+const chunkHeaderBytes = 1 + 3*8 + 1 + 8 // bytes
+
+// ReadSliced splits an answer, which is no error.
+func ParseChunk(b []byte) (s Chunk) {
+	if b[0] == 1 {
+		s.Next = b[1:25]
+	}
+	s.Any, s.Farthest = b[25]&1 != 0, b[25]&2 != 0
+	s.Count, s.Found = int64(binary.LittleEndian.Uint64(b[26:])), b[chunkHeaderBytes:]
+	return s
+}
+
+// place is where a search goes on: in a range of scores, behind so many members with a score.
+type searchCursor struct {
+	cell, skip uint64
+	score      float64
+}
+
+func parseSearchCursor(b []byte) (p searchCursor) {
+	if len(b) > 0 {
+		word := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
+		p = searchCursor{word(0), word(1), math.Float64frombits(word(2))}
+	}
+	return p
+}
+
+func chunk(c *engine.Ctx) {
+	limit, _ := num.ParseInt(c.Args[2]) // a program's
+	from, o := parseSearchCursor(c.Args[3]), options{isSearch: true, store: true}
+	switch string(c.Args[4]) {
+	case radiusStepSpec.Name:
+		o = options{}
+	case memberStepSpec.Name:
+		o = options{byMember: true}
+	}
+	c.Args = append([][]byte{c.Args[4], c.Args[1]}, c.Args[5:]...)
+	z, exists, ok := find(c)
+	if !ok || !o.parse(c, &z, exists) {
+		return
+	}
+	start := len(c.Out.Buf)
+	c.Out.Buf = append(c.Out.Buf, make([]byte, chunkHeaderBytes)...)
+	var next *searchCursor
+	if exists {
+		next = o.searchChunk(c, &z, from, int(limit))
+	}
+	head := c.Out.Buf[start:]
+	if next != nil {
+		head[0] = 1
+		binary.LittleEndian.PutUint64(head[1:], next.cell)
+		binary.LittleEndian.PutUint64(head[9:], next.skip)
+		binary.LittleEndian.PutUint64(head[17:], math.Float64bits(next.score))
+	}
+	if o.any {
+		head[25] |= 1
+	}
+	if o.order == farthest {
+		head[25] |= 2
+	}
+	binary.LittleEndian.PutUint64(head[26:], uint64(o.count))
+}
+
+// part writes what it finds among the next most members, and returns where to go on, nil at the end.
+func (o *options) searchChunk(c *engine.Ctx, z *zset.ZSet, from searchCursor, limit int) (next *searchCursor) {
+	ruler, cell := o.shape.Ruler(), uint64(0)
+	var scratch [zset.ScoreBytes]byte
+	o.shape.Ranges(func(min, max float64) bool {
+		cell++
+		if cell <= from.cell {
+			return true
+		}
+		at, here := z.Seek(min), searchCursor{cell: cell - 1}
+		if from.skip > 0 {
+			at, here, from.skip = z.Seek(from.score), from, 0
+			for range here.skip {
+				at.Next()
+			}
+		}
+		for ; at.Valid() && at.Score() < max; at.Next() {
+			if limit--; limit < 0 {
+				next = &here
+				return false
+			}
+			if here.score != at.Score() {
+				here.score, here.skip = at.Score(), 0
+			}
+			here.skip++
+			p := geohash.Decode(at.Score())
+			d, ok := ruler.Distance(p)
+			if !ok {
+				continue
+			}
+			score := at.Score()
+			if o.storeDist {
+				score = geohash.ExactDistance(o.shape.Center, p) / o.meters
+			}
+			c.Out.Bulk(at.Member())
+			c.Out.Bulk(zset.AppendScore(scratch[:0], score))
+			c.Out.Bulk(zset.AppendScore(scratch[:0], d))
+		}
+		return true
+	})
+	return next
+}

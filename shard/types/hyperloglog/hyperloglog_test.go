@@ -1,0 +1,47 @@
+package hyperloglog_test
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/troupedb/troupe/shard/enginetest"
+	"github.com/troupedb/troupe/shard/keyspace"
+	"github.com/troupedb/troupe/shard/types/hyperloglog"
+	"github.com/troupedb/troupe/shard/types/str"
+	"pgregory.net/rapid"
+)
+
+// TestUndo: whatever a saga has done to sketches, sparse, dense or damaged, can be undone, byte by byte.
+func TestUndo(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		h := enginetest.New(t, slices.Concat(hyperloglog.Commands, str.Commands))
+		h.Config.HLLSparseMax = 60
+		run := func(label string) {
+			for range rapid.IntRange(0, 12).Draw(rt, label) {
+				key := rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key")
+				element := strconv.Itoa(rapid.IntRange(0, 30).Draw(rt, "element"))
+				switch rapid.IntRange(0, 7).Draw(rt, "command") {
+				case 0:
+					h.DoArgs("~pfcount", key)
+				case 1:
+					h.DoArgs("PFDEBUG", "TODENSE", key)
+				case 2:
+					h.DoArgs("APPEND", key, element)
+				case 3:
+					h.DoArgs("SETRANGE", key, element, element)
+				default:
+					h.DoArgs("PFADD", key, element, element+"x")
+				}
+			}
+		}
+		run("before")
+		was := h.Snapshot()
+		h.Journal = new(keyspace.Journal)
+		run("undone")
+		h.Engine.KS.Rollback(h.Journal)
+		if now := h.Snapshot(); now != was {
+			rt.Fatalf("after the undo\n%s\nbefore\n%s", now, was)
+		}
+	})
+}
