@@ -23,7 +23,7 @@ var allowedImporters = map[string][]string{
 	"github.com/goreleaser/nfpm/v2":           {"cmd/package"},
 	"github.com/hashicorp/memberlist":         {"actors/membership"},
 	"github.com/hashicorp/serf":               {"actors/membership"},
-	"github.com/prometheus/client_golang":     {"gateway/metrics"},
+	"github.com/prometheus/client_golang":     {"gateway/admin/metrics"},
 	"github.com/redis/go-redis/v9":            {"bench"},
 	"github.com/spf13/cobra":                  {"cmd/troupe"},
 	"github.com/spf13/pflag":                  {"cmd/troupe"},

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/troupedb/troupe/bench/conformance/target"
-	"github.com/troupedb/troupe/gateway/backup"
+	"github.com/troupedb/troupe/gateway/snapshot/backup"
 )
 
 // tool returns a command of the command line that asks this node.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupedb/troupe/gateway/backup"
 	"github.com/troupedb/troupe/gateway/session"
+	"github.com/troupedb/troupe/gateway/snapshot/backup"
 	"github.com/troupedb/troupe/gateway/suggest"
 )
 

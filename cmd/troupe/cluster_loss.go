@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
 func acknowledgeLossCommand(node *nodeClient) *cobra.Command {

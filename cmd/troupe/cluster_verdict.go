@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 )

@@ -2,7 +2,7 @@ package main
 
 import (
 	"github.com/spf13/cobra"
-	"github.com/troupedb/troupe/gateway/metrics"
+	"github.com/troupedb/troupe/gateway/admin/metrics"
 )
 
 // metricsCommand is `troupe metrics`. It asks no node.

@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/troupedb/troupe/bench/terminal"
 	"github.com/troupedb/troupe/cmd/server"
+	"github.com/troupedb/troupe/gateway/admin/console"
 	"github.com/troupedb/troupe/gateway/config"
-	"github.com/troupedb/troupe/gateway/console"
 	"github.com/troupedb/troupe/gateway/gcpolicy"
 )
 

@@ -218,7 +218,7 @@ func suggestionsInSource(t *testing.T) (commands, cures []string) {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		inHealth := strings.Contains(path, "gateway/health")
+		inHealth := strings.Contains(path, "gateway/admin/health")
 		if err != nil || !inHealth && !suggest.Mentions(string(text)) || strings.Contains(path, "gateway/suggest") {
 			return err
 		}

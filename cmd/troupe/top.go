@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/troupedb/troupe/actors/topology"
 	"github.com/troupedb/troupe/bench/terminal"
-	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/troupedb/troupe/cmd/server"
-	"github.com/troupedb/troupe/gateway/health"
-	"github.com/troupedb/troupe/gateway/metrics"
+	"github.com/troupedb/troupe/gateway/admin/health"
+	"github.com/troupedb/troupe/gateway/admin/metrics"
 )
 
 func TestRetainedStringsHaveLengthLimits(t *testing.T) {

@@ -96,7 +96,7 @@ var parameters = slices.Concat([]parameter{
 	{name: "acllog-max-len", kind: anyLong, defaultValue: "128"},
 	{name: "auth-max-failures", kind: integer{max: 1000}, defaultValue: "30"}, // different wrong passwords a minute, by address and node; 0: any number
 	{name: "auth-timeout", kind: anyInt, defaultValue: "30"},                  // seconds that a client has to authenticate; 0: no limit
-	{name: "alert-webhook", kind: plainText{}},                                // gets a POST with JSON when something needs a person, see gateway/console
+	{name: "alert-webhook", kind: plainText{}},                                // gets a POST with JSON when something needs a person, see gateway/admin/console
 	{name: "alert-silence", kind: plainText{}},                                // name:unix-time of alerts that nobody is told of until then, with blanks
 	{name: "maxclients", kind: integer{min: 1, max: math.MaxUint32}, defaultValue: "10000"},
 	{name: "timeout", kind: anyInt, defaultValue: "0"},

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/dump"
+	"github.com/troupedb/troupe/gateway/snapshot/dump"
 	"github.com/troupedb/troupe/shard"
 	"github.com/troupedb/troupe/shard/engine"
 	"github.com/troupedb/troupe/shard/keyspace"

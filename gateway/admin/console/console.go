@@ -17,12 +17,12 @@ import (
 
 	"github.com/troupedb/troupe/actors/auth"
 	"github.com/troupedb/troupe/actors/topology"
+	"github.com/troupedb/troupe/gateway/admin/health"
+	"github.com/troupedb/troupe/gateway/admin/metrics"
 	"github.com/troupedb/troupe/gateway/certs"
 	"github.com/troupedb/troupe/gateway/config"
 	"github.com/troupedb/troupe/gateway/connlimit"
 	"github.com/troupedb/troupe/gateway/eventloop"
-	"github.com/troupedb/troupe/gateway/health"
-	"github.com/troupedb/troupe/gateway/metrics"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/gateway/stats"
 )

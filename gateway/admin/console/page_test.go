@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/troupedb/troupe/actors/auth"
-	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command/acl"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/stats"
 	"github.com/troupedb/troupe/shard/command"
 	"github.com/troupedb/troupe/shard/command/acl"

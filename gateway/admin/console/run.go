@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupedb/troupe/gateway/admin/health"
 	"github.com/troupedb/troupe/gateway/client"
-	"github.com/troupedb/troupe/gateway/health"
 	"github.com/troupedb/troupe/gateway/resp"
 	"github.com/troupedb/troupe/gateway/session"
 	"github.com/troupedb/troupe/shard/command"

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
 // Alerts are findings that last. The node that leads the catalog looks for them, also while nobody watches, and tells the

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/troupedb/troupe/gateway/health"
+	"github.com/troupedb/troupe/gateway/admin/health"
 )
 
 // severities are the levels of findings as Alertmanager's routes usually name them.
