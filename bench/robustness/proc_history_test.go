@@ -50,7 +50,7 @@ func explain(t *testing.T, m porcupine.Model, h []porcupine.Operation) {
 	h = slices.Clone(h)
 	slices.SortFunc(h, func(a, b porcupine.Operation) int { return int(min(max(a.Return-b.Return, -1), 1)) })
 	first := sort.Search(len(h), func(i int) bool {
-		return porcupine.CheckOperationsTimeout(m, until(h, h[i].Return), decideLimit) != porcupine.Ok
+		return porcupine.CheckOperationsTimeout(m, until(h, h[i].Return), decideLimit/10) != porcupine.Ok
 	})
 	if first == len(h) {
 		t.Error("all beginnings of the history can be explained")

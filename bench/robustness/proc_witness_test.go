@@ -347,12 +347,12 @@ func (q *inquest) check(t *testing.T) {
 	t.Helper()
 	q.end()
 	began := time.Now()
-	result, info := porcupine.CheckOperationsVerbose(faultModel, q.history, decideLimit)
-	if result == porcupine.Unknown { // those of unknown outcome make the search long, and may never have happened
-		known := slices.DeleteFunc(slices.Clone(q.history), func(o porcupine.Operation) bool { return o.Return == int64(never) })
-		if porcupine.CheckOperationsTimeout(faultModel, known, decideLimit) == porcupine.Ok {
-			result = porcupine.Ok
-		}
+	result, info := porcupine.Ok, porcupine.LinearizationInfo{}
+	likely := likelyHistories(q.history)
+	if !slices.ContainsFunc(likely, func(h []porcupine.Operation) bool {
+		return porcupine.CheckOperationsTimeout(faultModel, h, decideLimit/4) == porcupine.Ok
+	}) {
+		result, info = porcupine.CheckOperationsVerbose(faultModel, q.history, decideLimit)
 	}
 	t.Logf("%d operations, %d more refused, %d of unknown outcome, the slowest took %v; decided in %v",
 		len(q.history), q.refused, q.unknown, q.slowest, time.Since(began))
@@ -366,10 +366,70 @@ func (q *inquest) check(t *testing.T) {
 		return
 	}
 	t.Errorf("the history is %s, keys %v", result, q.keys)
-	explain(t, faultModel, q.history)
+	explain(t, faultModel, likely[0])
 	if *visualize != "" {
 		if err := porcupine.VisualizePath(faultModel, info, *visualize); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+// likelyHistories returns restrictions of a history that are much cheaper to check, the most likely one first.
+//
+// An operation with an unknown outcome may take effect at any later time, so the checker tries it at every step of the
+// rest of the history. A few pushes that never happened can then exhaust its time limit. Pushed values are unique, so a
+// push whose value appears in a reply happened before that reply, and one whose value never appears probably did not
+// happen. The first restriction applies both rules. The second also drops all other operations with an unknown outcome.
+//
+// A restriction only shortens or removes operations with an unknown outcome. Therefore, if it is linearizable, so is
+// the original history. If it is not, nothing follows, and the caller must check the original.
+func likelyHistories(history []porcupine.Operation) [][]porcupine.Operation {
+	firstSeen := map[string]int64{} // when the first reply that contains each value returned
+	for _, o := range history {
+		for _, value := range strings.FieldsFunc(o.Output.(string), func(r rune) bool { return r < '0' || r > '9' }) {
+			if at, seen := firstSeen[value]; !seen || o.Return < at {
+				firstSeen[value] = o.Return
+			}
+		}
+	}
+	var bounded []porcupine.Operation
+	for _, o := range history {
+		pushes := false
+		for _, c := range o.Input.(deed).commands {
+			if o.Output != pending || c.name != "LPUSH" {
+				continue
+			}
+			pushes = true
+			if at, seen := firstSeen[c.args[0]]; seen && at >= o.Call {
+				o.Return = min(o.Return, at)
+			}
+		}
+		if !pushes || o.Return != never {
+			bounded = append(bounded, o)
+		}
+	}
+	known := slices.DeleteFunc(slices.Clone(bounded), func(o porcupine.Operation) bool { return o.Return == never })
+	return [][]porcupine.Operation{bounded, known}
+}
+
+// TestLikelyHistoriesKeepViolations verifies that resolving unknown outcomes accepts a push that happened and one that
+// did not, but not a value that was popped twice.
+func TestLikelyHistoriesKeepViolations(t *testing.T) {
+	push := func(value string) porcupine.Operation {
+		o := operation{commands: []command{{"LPUSH", []int{2}, []string{value}}}}
+		return porcupine.Operation{Input: deed{operation: o}, Output: pending, Return: never}
+	}
+	pop := func(at int64, reply string) porcupine.Operation {
+		o := operation{commands: []command{{"RPOP", []int{2}, nil}}}
+		return porcupine.Operation{Input: deed{operation: o}, Call: at, Output: reply, Return: at + 1}
+	}
+	legal := []porcupine.Operation{push("100010"), push("100020"), pop(10, "100020"), pop(20, null)}
+	if h := likelyHistories(legal)[0]; len(h) != 3 || !porcupine.CheckOperations(faultModel, h) {
+		t.Errorf("a legal history was restricted to %v", h)
+	}
+	for _, h := range likelyHistories(append(legal, pop(30, "100020"))) {
+		if porcupine.CheckOperations(faultModel, h) {
+			t.Errorf("a value that was popped twice was accepted in %v", h)
 		}
 	}
 }
