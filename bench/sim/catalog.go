@@ -131,17 +131,17 @@ func (c *realCatalog) commit(e *catalog.Entry) catalog.Result {
 		s.Moves++
 	case e.GetMoveCommit() != nil:
 		s.Moved++
-	case e.GetCopyAdd() != nil:
+	case e.GetReplicaAdd() != nil:
 		s.Added++
-	case e.GetCopyDrop() != nil:
+	case e.GetReplicaDrop() != nil:
 		s.Removed++
-	case e.GetRewind() != nil:
+	case e.GetTruncate() != nil:
 		s.Truncations++
-	case e.GetRest().GetOver():
+	case e.GetGracefulRestart().GetExpired():
 		s.RestartsAbandoned++
 	case e.GetJoin() != nil:
 		w.checkSuccession(&before, r.Number)
-	case e.GetTakeOver() != nil:
+	case e.GetFailover() != nil:
 		s.Failovers++
 		w.checkFailover(&before, e)
 	}
@@ -247,7 +247,7 @@ func (c *realCatalog) join(p *process) {
 	catalog.RestartInfo{BootID: n.boot, TruncatedAt: n.truncatedAt}.AddTo(e)
 	first := c.state.Prerequisite(e, c.view())
 	switch {
-	case first.GetRewind() == nil && c.state.MustAwaitPeers(e, c.view()):
+	case first.GetTruncate() == nil && c.state.MustAwaitPeers(e, c.view()):
 	case first != nil:
 		c.propose(c.leader.p, first, nil)
 	default:

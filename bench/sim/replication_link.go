@@ -207,7 +207,7 @@ func (r *replica) end() *replay.State {
 // that cannot serve.
 func (w *World) checkFailover(before *topology.Topology, e *catalog.Entry) {
 	s := w.control.catalog.state
-	dead, successor := before.Member(s.ByID(string(e.GetTakeOver().GetDead().GetId())).Number), s.ByID(string(e.GetTakeOver().GetHeir().GetId()))
+	dead, successor := before.Member(s.ByID(string(e.GetFailover().GetDead().GetId())).Number), s.ByID(string(e.GetFailover().GetCandidate().GetId()))
 	was := w.control.processes[dead.IncarnationID]
 	if !dead.HasInSyncReplica(&successor.Member) {
 		w.fail("node %d takes over from %d, and has no copy in sync", successor.Number, dead.Number)

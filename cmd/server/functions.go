@@ -35,7 +35,7 @@ func encodeLibraries(prev, next *script.Functions) (all []*troupev1.CatalogLibra
 		for _, f := range l.Functions {
 			function := &troupev1.CatalogFunction{Name: []byte(f.Name), Flags: uint32(f.Flags)}
 			if f.Description != nil {
-				function.Described, function.Description = true, []byte(*f.Description)
+				function.HasDescription, function.Description = true, []byte(*f.Description)
 			}
 			e.Functions = append(e.Functions, function)
 		}
@@ -69,7 +69,7 @@ func decodeFunctions(all []*troupev1.CatalogFunction) []script.Function {
 	functions := make([]script.Function, len(all))
 	for i, f := range all {
 		functions[i] = script.Function{Name: string(f.GetName()), Flags: script.Flags(f.GetFlags())}
-		if f.GetDescribed() {
+		if f.GetHasDescription() {
 			functions[i].Description = new(string(f.GetDescription()))
 		}
 	}

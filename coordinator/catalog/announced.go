@@ -14,14 +14,14 @@ func encodeAnnounced(a topology.Announced) *troupev1.CatalogAnnounced {
 	}
 	return &troupev1.CatalogAnnounced{
 		Ip: []byte(a.IP), Hostname: []byte(a.Hostname),
-		ClientPort: uint32(a.ClientPort), SlotsPort: uint32(a.ClusterModePort), TlsPort: uint32(a.TLSPort),
+		ClientPort: uint32(a.ClientPort), ClusterModePort: uint32(a.ClusterModePort), TlsPort: uint32(a.TLSPort),
 	}
 }
 
 func decodeAnnounced(e *troupev1.CatalogAnnounced) (a topology.Announced, ok bool) {
 	a = topology.Announced{
 		IP: string(e.GetIp()), Hostname: string(e.GetHostname()),
-		ClientPort: uint16(e.GetClientPort()), ClusterModePort: uint16(e.GetSlotsPort()), TLSPort: uint16(e.GetTlsPort()),
+		ClientPort: uint16(e.GetClientPort()), ClusterModePort: uint16(e.GetClusterModePort()), TLSPort: uint16(e.GetTlsPort()),
 	}
-	return a, len(a.IP) <= MaxText && len(a.Hostname) <= MaxHost && max(e.GetClientPort(), e.GetSlotsPort(), e.GetTlsPort()) <= math.MaxUint16
+	return a, len(a.IP) <= MaxText && len(a.Hostname) <= MaxHost && max(e.GetClientPort(), e.GetClusterModePort(), e.GetTlsPort()) <= math.MaxUint16
 }

@@ -64,8 +64,8 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyStay(c.Stay)
 	case *troupev1.CatalogEntry_Left:
 		return s.applyLeft(c.Left)
-	case *troupev1.CatalogEntry_Forget:
-		return s.applyRemove(c.Forget)
+	case *troupev1.CatalogEntry_Remove:
+		return s.applyRemove(c.Remove)
 	case *troupev1.CatalogEntry_MoveBegin:
 		return s.applyMoveBegin(c.MoveBegin)
 	case *troupev1.CatalogEntry_MoveCommit:
@@ -84,24 +84,24 @@ func (s *State) dispatch(e *Entry) Result {
 		return s.applyFunctionSwap(c.FunctionSwap)
 	case *troupev1.CatalogEntry_Balance:
 		return s.applyBalance(c.Balance)
-	case *troupev1.CatalogEntry_CopyAdd:
-		return s.applyReplicaAdd(c.CopyAdd)
-	case *troupev1.CatalogEntry_CopyDrop:
-		return s.applyReplicaDrop(c.CopyDrop)
-	case *troupev1.CatalogEntry_Covered:
-		return s.applyMarkReplicated(c.Covered)
-	case *troupev1.CatalogEntry_TakeOver:
-		return s.applyFailover(c.TakeOver)
-	case *troupev1.CatalogEntry_Raise:
-		return s.raise(c.Raise)
-	case *troupev1.CatalogEntry_Rest:
-		return s.applyGracefulRestart(c.Rest)
-	case *troupev1.CatalogEntry_HandOver:
-		return s.applySwitchover(c.HandOver)
-	case *troupev1.CatalogEntry_Mark:
-		return s.applyRecoveryPoint(c.Mark)
-	case *troupev1.CatalogEntry_Rewind:
-		return s.applyTruncate(c.Rewind)
+	case *troupev1.CatalogEntry_ReplicaAdd:
+		return s.applyReplicaAdd(c.ReplicaAdd)
+	case *troupev1.CatalogEntry_ReplicaDrop:
+		return s.applyReplicaDrop(c.ReplicaDrop)
+	case *troupev1.CatalogEntry_MarkReplicated:
+		return s.applyMarkReplicated(c.MarkReplicated)
+	case *troupev1.CatalogEntry_Failover:
+		return s.applyFailover(c.Failover)
+	case *troupev1.CatalogEntry_RaiseVersion:
+		return s.raise(c.RaiseVersion)
+	case *troupev1.CatalogEntry_GracefulRestart:
+		return s.applyGracefulRestart(c.GracefulRestart)
+	case *troupev1.CatalogEntry_Switchover:
+		return s.applySwitchover(c.Switchover)
+	case *troupev1.CatalogEntry_RecoveryPoint:
+		return s.applyRecoveryPoint(c.RecoveryPoint)
+	case *troupev1.CatalogEntry_Truncate:
+		return s.applyTruncate(c.Truncate)
 	case *troupev1.CatalogEntry_AcknowledgeLoss:
 		return s.applyAcknowledgeLoss(c.AcknowledgeLoss)
 	}

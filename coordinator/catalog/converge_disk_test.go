@@ -141,7 +141,7 @@ func (w *clusterWorld) checkLoss(before []topology.Assignment, safe []bool, e *E
 	join := e.GetJoin().GetMember()
 	if r.Refused == DataAbandoned {
 		for _, p := range w.nodes {
-			if p.m.ID == string(join.GetId()) && p.disk == join.GetDisk() {
+			if p.m.ID == string(join.GetId()) && p.disk == join.GetDiskId() {
 				p.disk++
 				p.kept = map[int]onDisk{}
 			}
@@ -155,7 +155,7 @@ func (w *clusterWorld) checkLoss(before []topology.Assignment, safe []bool, e *E
 		if safe[i] {
 			w.t.Fatalf("seed %d: %v loses shard %d, of which there is a copy: %+v, then %+v", w.seed, e, i, was, now)
 		}
-		if join.GetDisk() != 0 && w.written[i] > 0 && was.PromotedFrom == 0 { // else its process may have ended before the disk had it
+		if join.GetDiskId() != 0 && w.written[i] > 0 && was.PromotedFrom == 0 { // else its process may have ended before the disk had it
 			w.t.Fatalf("%v loses the data of shard %d, which is on a disk: %+v, then %+v", e, i, was, now)
 		}
 		w.written[i] = 0

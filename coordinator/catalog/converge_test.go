@@ -86,7 +86,7 @@ func (w *clusterWorld) apply(e *Entry) {
 		w.t.Fatal(err)
 	}
 	w.checkLoss(before, safe, e, r)
-	if e.GetTakeOver() != nil {
+	if e.GetFailover() != nil {
 		w.share(before)
 	}
 	if then := w.told[e]; then != nil {

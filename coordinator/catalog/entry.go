@@ -49,12 +49,12 @@ func NewJoin(m Member, keys []KeyCount, at int64, settings ...string) *Entry {
 
 // Keep adds to a NewJoin the data that the member's disk has, at most one of each shard.
 func AddStoredShards(join *Entry, stored []topology.StoredShard) {
-	join.GetJoin().Kept = append(join.GetJoin().Kept, encodeStoredShards(stored)...)
+	join.GetJoin().StoredShards = append(join.GetJoin().StoredShards, encodeStoredShards(stored)...)
 }
 
-func encodeStoredShards(stored []topology.StoredShard) (e []*troupev1.CatalogKept) {
+func encodeStoredShards(stored []topology.StoredShard) (e []*troupev1.CatalogStoredShard) {
 	for _, k := range stored {
-		e = append(e, &troupev1.CatalogKept{Shard: uint32(k.Shard), Epoch: k.Epoch, Move: k.MoveID})
+		e = append(e, &troupev1.CatalogStoredShard{Shard: uint32(k.Shard), Epoch: k.Epoch, Move: k.MoveID})
 	}
 	return e
 }
@@ -62,14 +62,14 @@ func encodeStoredShards(stored []topology.StoredShard) (e []*troupev1.CatalogKep
 // NewDown says that m's lease has run out.
 func NewDown(m *Member, term uint64, keys []KeyCount, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Down{Down: &troupev1.CatalogDown{
-		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, Turned: m.livenessEpoch, Keys: encodeKeys(keys),
+		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, LivenessEpoch: m.livenessEpoch, Keys: encodeKeys(keys),
 	}}}
 }
 
 // NewUp says that m sends heartbeats again.
 func NewUp(m *Member, term uint64, at int64) *Entry {
 	return &Entry{Change: &troupev1.CatalogEntry_Up{Up: &troupev1.CatalogUp{
-		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, Turned: m.livenessEpoch,
+		Id: []byte(m.ID), Incarnation: m.Incarnation, Term: term, At: at, LivenessEpoch: m.livenessEpoch,
 	}}}
 }
 
@@ -110,18 +110,18 @@ func (s *State) NewRemove(id string, keys []KeyCount, at int64) (*Entry, error) 
 		}
 	}
 	members = slices.DeleteFunc(members, func(p placement.Member) bool { return p.Number == m.Number })
-	e := &troupev1.CatalogForget{Id: []byte(id), At: at, Keys: encodeKeys(keys)}
+	e := &troupev1.CatalogRemove{Id: []byte(id), At: at, Keys: encodeKeys(keys)}
 	for _, move := range placement.Plan(shards, members, 0) {
 		if move.From == 0 {
-			e.Owners = append(e.Owners, &troupev1.CatalogOwner{
+			e.Primaries = append(e.Primaries, &troupev1.CatalogPrimary{
 				Shard: uint32(move.Shard), To: []byte(s.ByNumber(move.To).ID),
 			})
 		}
 	}
-	if len(e.Owners) < s.ShardCount(m.Number) {
+	if len(e.Primaries) < s.ShardCount(m.Number) {
 		return nil, NoEligibleMember
 	}
-	return &Entry{Change: &troupev1.CatalogEntry_Forget{Forget: e}}, nil
+	return &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: e}}, nil
 }
 
 // placeable returns the members for placement.Plan.

@@ -50,7 +50,7 @@ func (s *State) stableCandidate(m *Member, eligible func(*Member) bool) *Member 
 func (v *View) failoverEntry(s *State, m, promoted *Member, ended bool) *Entry {
 	e := NewFailover(m, promoted, ended, v.Loads.Keys(s, m.Number), v.At)
 	if ago := v.lastHeartbeat(m).Age; ago < math.MaxInt64 {
-		e.GetTakeOver().Silent = ago
+		e.GetFailover().UnresponsiveMillis = ago
 	}
 	return e
 }

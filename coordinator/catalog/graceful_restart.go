@@ -16,28 +16,28 @@ import (
 // NewRest says that m's process is about to end, and that its next one comes soon. over: it stays after all, or nobody waits for
 // it any more.
 func NewGracefulRestart(m *Member, cancel bool, at int64) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Rest{Rest: &troupev1.CatalogRest{Process: m.incarnationRef().encode(), At: at, Over: cancel}}}
+	return &Entry{Change: &troupev1.CatalogEntry_GracefulRestart{GracefulRestart: &troupev1.CatalogGracefulRestart{Incarnation: m.incarnationRef().encode(), At: at, Expired: cancel}}}
 }
 
 // NewHandOver gives shards of m's process, which has stopped to serve them, to a process that has a copy of its log, with all of
 // them. lent: m rests, and is to have them back. The entry has no effect unless all shards have these epochs, nor after a NewCopyDrop.
 func NewSwitchover(m *Member, to IncarnationRef, shards []topology.StoredShard, temporary bool) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_HandOver{HandOver: &troupev1.CatalogHandOver{
-		Owner: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Lent: temporary, Copied: m.inSyncVersion,
+	return &Entry{Change: &troupev1.CatalogEntry_Switchover{Switchover: &troupev1.CatalogSwitchover{
+		Primary: m.incarnationRef().encode(), To: to.encode(), Shards: encodeStoredShards(shards), Temporary: temporary, InSyncVersion: m.inSyncVersion,
 	}}}
 }
 
-func (s *State) applyGracefulRestart(e *troupev1.CatalogRest) Result {
-	m := s.ByID(string(e.GetProcess().GetId()))
+func (s *State) applyGracefulRestart(e *troupev1.CatalogGracefulRestart) Result {
+	m := s.ByID(string(e.GetIncarnation().GetId()))
 	switch {
 	case m == nil:
 		return refuse(UnknownMember)
-	case m.Incarnation != e.GetProcess().GetIncarnation(): // 0, if another member has taken over from it
+	case m.Incarnation != e.GetIncarnation().GetIncarnation(): // 0, if another member has taken over from it
 		return refuse(StaleIncarnation)
-	case m.Restarting != e.GetOver():
+	case m.Restarting != e.GetExpired():
 		return unchanged()
 	}
-	if m.Restarting = !e.GetOver(); !m.Restarting && m.State == topology.Down {
+	if m.Restarting = !e.GetExpired(); !m.Restarting && m.State == topology.Down {
 		s.clearPreferredPrimary(m.Number)
 	}
 	m.setState(m.State == topology.Down, e.GetAt(), s.epoch+1)
@@ -59,8 +59,8 @@ func (s *State) clearPreferredPrimary(member topology.MemberNumber) {
 	}
 }
 
-func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
-	primary, refused := s.lookupRef(e.GetOwner())
+func (s *State) applySwitchover(e *troupev1.CatalogSwitchover) Result {
+	primary, refused := s.lookupRef(e.GetPrimary())
 	if refused != Accepted {
 		return refuse(refused)
 	}
@@ -85,9 +85,9 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		return unchanged()
 	case done > 0:
 		return refuse(StalePlan)
-	case e.GetCopied() != primary.inSyncVersion:
+	case e.GetInSyncVersion() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
-	case to == primary || !to.AcceptsShards() || primary.State == topology.Down || e.GetLent() && !primary.Restarting:
+	case to == primary || !to.AcceptsShards() || primary.State == topology.Down || e.GetTemporary() && !primary.Restarting:
 		return refuse(IneligibleTarget)
 	}
 	for _, k := range e.GetShards() {
@@ -95,7 +95,7 @@ func (s *State) applySwitchover(e *troupev1.CatalogHandOver) Result {
 		p.Epoch++
 		p.Primary, p.MoveTarget, p.MoveID, p.PreferredPrimary, p.SurvivingReplicas = to.Number, 0, 0, 0, incarnationSet{}
 		p.SinceEpoch, p.SourceMoveID, p.PromotedFrom, p.UnderReplicated = p.Epoch, s.applied, primary.IncarnationID, true
-		if e.GetLent() {
+		if e.GetTemporary() {
 			p.PreferredPrimary = primary.Number
 		}
 	}
@@ -147,15 +147,15 @@ func (c *Controller) restartActions(s *State, v View) (actions []Action) {
 // unclaimed tells whether a member joins without a shard that was handed over to its last process, though its disk has a copy of the giver. It says
 // by a Kept without epoch and move that it has looked there in vain.
 func (s *State) hasUnclaimedShards(m *Member, e *troupev1.CatalogJoin) bool {
-	present := matchingShards(s.shards, e.GetKept())
-	for _, k := range e.GetKept() {
+	present := matchingShards(s.shards, e.GetStoredShards())
+	for _, k := range e.GetStoredShards() {
 		if k.GetEpoch() == 0 && k.GetMove() == 0 {
 			present[int(k.GetShard())] = true
 		}
 	}
 	for i := range s.shards {
 		if p := &s.shards[i]; p.Primary == m.Number && p.FromSwitchover() && p.UnderReplicated && !present[i] && s.hasReplicaLog(e, p.PromotedFrom) {
-			return m.DiskID == e.GetMember().GetDisk()
+			return m.DiskID == e.GetMember().GetDiskId()
 		}
 	}
 	return false

@@ -65,18 +65,18 @@ func (p *incarnationHistory) isPrevious(n topology.IncarnationID) bool {
 }
 
 func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
-	e.Process = uint32(p.lastIncarnationID)
+	e.LastIncarnationId = uint32(p.lastIncarnationID)
 	if p.recoveryPoint.Number != 0 {
-		e.Mark = p.recoveryPoint.encode()
+		e.RecoveryPoint = p.recoveryPoint.encode()
 	}
 	for _, t := range p.failovers {
-		e.Takeovers = append(e.Takeovers, &troupev1.CatalogTakeover{
-			From: uint32(t.From), To: uint32(t.To), At: t.At, Silent: t.UnresponsiveMillis, Shards: uint32(t.Shards),
+		e.Failovers = append(e.Failovers, &troupev1.CatalogFailoverEvent{
+			From: uint32(t.From), To: uint32(t.To), At: t.At, UnresponsiveMillis: t.UnresponsiveMillis, Shards: uint32(t.Shards),
 		})
 	}
 	for _, f := range p.previous {
-		e.Former = append(e.Former, &troupev1.CatalogFormer{
-			Process: uint32(f.IncarnationID), Member: uint32(f.Member), As: uint32(f.ResolvedAs), Log: uint32(f.SourceLog), Rewind: f.TruncateAt,
+		e.PreviousIncarnations = append(e.PreviousIncarnations, &troupev1.CatalogPreviousIncarnation{
+			IncarnationId: uint32(f.IncarnationID), Member: uint32(f.Member), ResolvedAs: uint32(f.ResolvedAs), SourceLog: uint32(f.SourceLog), TruncateAt: f.TruncateAt,
 		})
 	}
 }
@@ -84,25 +84,25 @@ func (p *incarnationHistory) encode(e *troupev1.CatalogSnapshot) {
 // restore reads what encode has written; false: it makes no sense.
 func (p *incarnationHistory) restore(e *troupev1.CatalogSnapshot) bool {
 	var ok bool
-	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetMark()); !ok || e.GetProcess() > topology.MaxIncarnationID || len(e.GetFormer()) > MaxPreviousIncarnations {
+	if p.recoveryPoint, ok = decodeRecoveryPoint(e.GetRecoveryPoint()); !ok || e.GetLastIncarnationId() > topology.MaxIncarnationID || len(e.GetPreviousIncarnations()) > MaxPreviousIncarnations {
 		return false
 	}
-	p.lastIncarnationID = topology.IncarnationID(e.GetProcess())
-	for _, t := range e.GetTakeovers() {
+	p.lastIncarnationID = topology.IncarnationID(e.GetLastIncarnationId())
+	for _, t := range e.GetFailovers() {
 		if t.GetFrom() > MaxMembers || t.GetTo() > MaxMembers || t.GetShards() > MaxShards || len(p.failovers) >= maxFailoverHistory {
 			return false
 		}
 		p.failovers = append(p.failovers, topology.Failover{
-			From: topology.MemberNumber(t.GetFrom()), To: topology.MemberNumber(t.GetTo()), At: t.GetAt(), UnresponsiveMillis: t.GetSilent(), Shards: int(t.GetShards()),
+			From: topology.MemberNumber(t.GetFrom()), To: topology.MemberNumber(t.GetTo()), At: t.GetAt(), UnresponsiveMillis: t.GetUnresponsiveMillis(), Shards: int(t.GetShards()),
 		})
 	}
-	for _, f := range e.GetFormer() {
-		if f.GetProcess() == 0 || max(f.GetProcess(), f.GetAs(), f.GetLog()) > topology.MaxIncarnationID || f.GetMember() > MaxMembers {
+	for _, f := range e.GetPreviousIncarnations() {
+		if f.GetIncarnationId() == 0 || max(f.GetIncarnationId(), f.GetResolvedAs(), f.GetSourceLog()) > topology.MaxIncarnationID || f.GetMember() > MaxMembers {
 			return false
 		}
 		p.previous = append(p.previous, topology.PreviousIncarnation{
-			IncarnationID: topology.IncarnationID(f.GetProcess()), Member: topology.MemberNumber(f.GetMember()),
-			ResolvedAs: topology.IncarnationID(f.GetAs()), SourceLog: topology.IncarnationID(f.GetLog()), TruncateAt: f.GetRewind(),
+			IncarnationID: topology.IncarnationID(f.GetIncarnationId()), Member: topology.MemberNumber(f.GetMember()),
+			ResolvedAs: topology.IncarnationID(f.GetResolvedAs()), SourceLog: topology.IncarnationID(f.GetSourceLog()), TruncateAt: f.GetTruncateAt(),
 		})
 	}
 	return true

@@ -70,7 +70,7 @@ func (s *State) remove(m *Member) {
 
 // forget gives the shards of a member that is down to others, which open them empty. The entry names the new
 // owners: versions of the program may choose them differently, but an entry must have the same effect in all.
-func (s *State) applyRemove(e *troupev1.CatalogForget) Result {
+func (s *State) applyRemove(e *troupev1.CatalogRemove) Result {
 	m := s.ByID(string(e.GetId()))
 	switch {
 	case m == nil:
@@ -79,7 +79,7 @@ func (s *State) applyRemove(e *troupev1.CatalogForget) Result {
 		return refuse(NotDown)
 	}
 	primaries := make([]topology.MemberNumber, len(s.shards))
-	for _, o := range e.GetOwners() {
+	for _, o := range e.GetPrimaries() {
 		to := s.ByID(string(o.GetTo()))
 		if int(o.GetShard()) >= len(primaries) || to == nil || !to.AcceptsShards() {
 			return refuse(StalePlan)

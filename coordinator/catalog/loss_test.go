@@ -10,7 +10,7 @@ import (
 // dropRetained removes b from the in-sync set of a, while b keeps its data.
 func dropRetained(s *State, apply func(*Entry) Result) {
 	e := NewReplicaDrop(s.ByID(id("a")), s.ByID(id("b")).incarnationRef(), false)
-	e.GetCopyDrop().Retained = true
+	e.GetReplicaDrop().Retained = true
 	apply(e)
 }
 

@@ -54,7 +54,7 @@ func (r *memberList) lookupIncarnation(id []byte, incarnation uint64) (*Member, 
 }
 
 // is returns the member whose present process this is.
-func (r *memberList) lookupRef(p *troupev1.CatalogProcess) (*Member, Refusal) {
+func (r *memberList) lookupRef(p *troupev1.CatalogIncarnation) (*Member, Refusal) {
 	return r.lookupIncarnation(p.GetId(), p.GetIncarnation())
 }
 

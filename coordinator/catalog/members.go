@@ -18,10 +18,10 @@ func newMember(e *troupev1.CatalogMember, at int64) (m Member, ok bool) {
 	m = Member{RaftID: e.GetRaftId(), Member: topology.Member{
 		ID: string(e.GetId()), Name: string(e.GetName()), Zone: string(e.GetZone()), Host: string(e.GetHost()),
 		ClientPort: int(e.GetClientPort()), GossipPort: int(e.GetGossipPort()),
-		ActorPort: int(e.GetActorPort()), PeerPort: int(e.GetStreamPort()),
-		Endpoints:   topology.Endpoints{ClusterModePort: int(e.GetSlotsPort()), ConsolePort: int(e.GetConsolePort())},
+		ActorPort: int(e.GetActorPort()), PeerPort: int(e.GetPeerPort()),
+		Endpoints:   topology.Endpoints{ClusterModePort: int(e.GetClusterModePort()), ConsolePort: int(e.GetConsolePort())},
 		Incarnation: e.GetIncarnation(), Status: topology.Status{Since: at},
-		Capabilities: topology.Capabilities{Commands: string(e.GetCommands()), DiskID: e.GetDisk(), Witness: e.GetWitness()},
+		Capabilities: topology.Capabilities{Commands: string(e.GetCommands()), DiskID: e.GetDiskId(), Witness: e.GetWitness()},
 	}}
 	m.Announced, ok = decodeAnnounced(e.GetAnnounced())
 	ok = ok && isID(m.ID) && len(m.Name) <= MaxText && len(m.Zone) <= MaxText && len(m.Host) <= MaxHost && len(m.Commands) <= MaxCommands && m.RaftID != 0
@@ -51,7 +51,7 @@ func (m *Member) setState(down bool, at int64, epoch uint64) {
 // join adds a member, or one that was a member before.
 func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	m, ok := newMember(e.GetMember(), e.GetAt())
-	if !ok || m.Incarnation == 0 || len(e.GetClaims()) > MaxSettings || len(e.GetKept()) > MaxShards {
+	if !ok || m.Incarnation == 0 || len(e.GetClaims()) > MaxSettings || len(e.GetStoredShards()) > MaxShards {
 		return refuse(Malformed)
 	}
 	if !supports(e.GetMember(), s.clusterVersion) {
@@ -72,7 +72,7 @@ func (s *State) applyJoin(e *troupev1.CatalogJoin) Result {
 	if known != nil {
 		return s.rejoin(known, m, e)
 	}
-	if len(e.GetKept()) > 0 {
+	if len(e.GetStoredShards()) > 0 {
 		return refuse(DataAbandoned)
 	}
 	at := 0 // the first gap: numbers start at 1
@@ -117,7 +117,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if slices.Contains(m.pastIncarnations, next.Incarnation) {
 		return refuse(StaleIncarnation) // a late copy: the process is gone
 	}
-	if m.Incarnation == 0 && len(e.GetKept()) > 0 {
+	if m.Incarnation == 0 && len(e.GetStoredShards()) > 0 {
 		return refuse(DataAbandoned)
 	}
 	if s.hasUnclaimedShards(m, e) {
@@ -133,7 +133,7 @@ func (s *State) rejoin(m *Member, next Member, e *troupev1.CatalogJoin) Result {
 	if first != nil || s.staleCandidateBeforeJoin(m, e, nil) != nil {
 		return refuse(FailoverPending)
 	}
-	if m.TruncateAt != 0 && m.DiskID == next.DiskID && e.GetRewound() != m.TruncateAt {
+	if m.TruncateAt != 0 && m.DiskID == next.DiskID && e.GetTruncatedAt() != m.TruncateAt {
 		return Result{Refused: TruncationRequired, Move: m.TruncateAt}
 	}
 	if next.Witness && s.ShardCount(m.Number) > 0 {
@@ -168,7 +168,7 @@ func (s *State) setKeyCounts(n topology.MemberNumber, keys []*troupev1.CatalogKe
 }
 
 // isIn returns the shards whose data is in what a disk has kept.
-func matchingShards(shards []shard, stored []*troupev1.CatalogKept) map[int]bool {
+func matchingShards(shards []shard, stored []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
 	for _, k := range stored {
 		if i := int(k.GetShard()); i < len(shards) {
@@ -181,7 +181,7 @@ func matchingShards(shards []shard, stored []*troupev1.CatalogKept) map[int]bool
 // lose records that a member has lost the data that was in memory. Its shards open under new epochs, empty but for
 // what it joins with, and moves from and to it end. e is nil if it does not come back.
 func (s *State) discardMemoryState(n topology.MemberNumber, e *troupev1.CatalogJoin, at int64) {
-	present := matchingShards(s.shards, e.GetKept())
+	present := matchingShards(s.shards, e.GetStoredShards())
 	loss := topology.Loss{Kind: topology.LossEmptied, At: at, Node: s.ByNumber(n).Name}
 	for i := range s.shards {
 		p := &s.shards[i]
@@ -232,7 +232,7 @@ func (s *State) applyDown(e *troupev1.CatalogDown) Result {
 		return refuse(StaleTerm) // the new leader may have renewed the lease
 	case m.State == topology.Down:
 		return unchanged()
-	case e.GetTurned() != m.livenessEpoch:
+	case e.GetLivenessEpoch() != m.livenessEpoch:
 		return refuse(StaleEpoch)
 	}
 	s.setKeyCounts(m.Number, e.GetKeys())
@@ -251,7 +251,7 @@ func (s *State) applyUp(e *troupev1.CatalogUp) Result {
 		return unchanged()
 	case m.TruncateAt != 0:
 		return refuse(TruncationRequired)
-	case e.GetTurned() != m.livenessEpoch:
+	case e.GetLivenessEpoch() != m.livenessEpoch:
 		return refuse(StaleEpoch)
 	}
 	m.setState(false, e.GetAt(), s.epoch+1)

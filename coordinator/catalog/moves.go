@@ -26,7 +26,7 @@ func (s *State) applyMoveBegin(e *troupev1.CatalogMoveBegin) Result {
 	case s.ByNumber(p.Primary).State == topology.Down:
 		return refuse(SourceDown)
 	}
-	p.MoveTarget, p.MoveID, p.MoveReason = to.Number, s.applied, uint8(e.GetWhy())
+	p.MoveTarget, p.MoveID, p.MoveReason = to.Number, s.applied, uint8(e.GetReason())
 	return Result{Changed: true, Move: p.MoveID}
 }
 

@@ -71,7 +71,7 @@ func (c *Controller) beginMoves(s *State, v View) (actions []Action) {
 		epoch := s.shards[m.Shard].Epoch
 		c.proposedMoves = append(c.proposedMoves, proposedMove{m.Shard, epoch, m.To, v.Now})
 		entry := NewMoveBegin(m.Shard, epoch, to.ID)
-		entry.GetMoveBegin().Why = uint32(m.Reason)
+		entry.GetMoveBegin().Reason = uint32(m.Reason)
 		actions = append(actions, Propose{entry,
 			fmt.Sprintf("move shard %d of epoch %d from %d to %d: %s", m.Shard, epoch, m.From, m.To, m.Reason)})
 	}

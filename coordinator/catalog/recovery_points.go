@@ -48,30 +48,30 @@ func (s *State) LastRecoveryPoint() RecoveryPoint {
 // NewMark makes m the last mark. m.Number must be that of the one before, unless m has no positions: that ends the last mark,
 // and those that are still being made.
 func NewRecoveryPoint(m RecoveryPoint) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Mark{Mark: m.encode()}}
+	return &Entry{Change: &troupev1.CatalogEntry_RecoveryPoint{RecoveryPoint: m.encode()}}
 }
 
-func (m *RecoveryPoint) encode() *troupev1.CatalogMark {
-	e := &troupev1.CatalogMark{Number: m.Number, Layout: m.LayoutVersion}
+func (m *RecoveryPoint) encode() *troupev1.CatalogRecoveryPoint {
+	e := &troupev1.CatalogRecoveryPoint{Number: m.Number, Layout: m.LayoutVersion}
 	for _, p := range m.Positions {
-		e.Positions = append(e.Positions, &troupev1.CatalogPosition{Process: uint32(p.IncarnationID), Position: p.Position, Boot: p.BootID})
+		e.Positions = append(e.Positions, &troupev1.CatalogPosition{IncarnationId: uint32(p.IncarnationID), Position: p.Position, BootId: p.BootID})
 	}
 	return e
 }
 
-func decodeRecoveryPoint(e *troupev1.CatalogMark) (m RecoveryPoint, ok bool) {
+func decodeRecoveryPoint(e *troupev1.CatalogRecoveryPoint) (m RecoveryPoint, ok bool) {
 	m = RecoveryPoint{Number: e.GetNumber(), LayoutVersion: e.GetLayout()}
 	for _, p := range e.GetPositions() {
-		if p.GetProcess() > topology.MaxIncarnationID || len(m.Positions) >= MaxMembers {
+		if p.GetIncarnationId() > topology.MaxIncarnationID || len(m.Positions) >= MaxMembers {
 			return m, false
 		}
-		m.Positions = append(m.Positions, LogPosition{topology.IncarnationID(p.GetProcess()), p.GetPosition(), p.GetBoot()})
+		m.Positions = append(m.Positions, LogPosition{topology.IncarnationID(p.GetIncarnationId()), p.GetPosition(), p.GetBootId()})
 	}
 	return m, true
 }
 
 // setMark leaves the epoch as it is: marks come each second, and nobody routes by them.
-func (s *State) applyRecoveryPoint(e *troupev1.CatalogMark) Result {
+func (s *State) applyRecoveryPoint(e *troupev1.CatalogRecoveryPoint) Result {
 	m, ok := decodeRecoveryPoint(e)
 	switch {
 	case !ok:
@@ -95,9 +95,9 @@ type RestartInfo struct {
 // AddTo adds r to a NewJoin.
 func (r RestartInfo) AddTo(join *Entry) {
 	e := join.GetJoin()
-	e.Boot, e.Closed, e.Rewound = r.BootID, r.CleanShutdown, r.TruncatedAt
+	e.BootId, e.CleanShutdown, e.TruncatedAt = r.BootID, r.CleanShutdown, r.TruncatedAt
 	for _, p := range r.ReplicaLogs {
-		e.Stored = append(e.Stored, uint32(p))
+		e.ReplicaLogs = append(e.ReplicaLogs, uint32(p))
 	}
 }
 
@@ -105,7 +105,7 @@ func (r RestartInfo) AddTo(join *Entry) {
 func (s *State) mayHaveLostLogTail(m *Member, e *troupev1.CatalogJoin) bool {
 	last := s.LastRecoveryPoint()
 	was := last.PositionOf(m.IncarnationID).BootID
-	return was != 0 && e.GetBoot() != 0 && e.GetBoot() != was && e.GetClosed() != m.Incarnation
+	return was != 0 && e.GetBootId() != 0 && e.GetBootId() != was && e.GetCleanShutdown() != m.Incarnation
 }
 
 // allDown tells whether no member is up that can have keys.
@@ -121,14 +121,14 @@ func (s *State) MustAwaitPeers(e *Entry, v View) bool {
 }
 
 func (s *State) newTruncate() *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Rewind{Rewind: &troupev1.CatalogRewind{Mark: s.recoveryPoint.Number}}}
+	return &Entry{Change: &troupev1.CatalogEntry_Truncate{Truncate: &troupev1.CatalogTruncate{RecoveryPoint: s.recoveryPoint.Number}}}
 }
 
 // rewind ends the logs of all processes at the last mark. None of these processes is ever up again.
-func (s *State) applyTruncate(e *troupev1.CatalogRewind) Result {
+func (s *State) applyTruncate(e *troupev1.CatalogTruncate) Result {
 	last := s.LastRecoveryPoint()
 	switch {
-	case last.Number != e.GetMark() || len(last.Positions) == 0:
+	case last.Number != e.GetRecoveryPoint() || len(last.Positions) == 0:
 		return refuse(StaleEpoch)
 	case !s.allDataNodesDown():
 		return refuse(NotDown)
@@ -152,7 +152,7 @@ func (s *State) rollBackToRecoveryPoint() {
 // Restarted returns the state from which a member recovers the cluster that has not joined since its start. That is a copy of s
 // which has gone back to the last mark if the member has lost its power, else s.
 func (s *State) AfterRestart(id string, r RestartInfo) *State {
-	if m := s.ByID(id); m == nil || !s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{Boot: r.BootID, Closed: r.CleanShutdown}) {
+	if m := s.ByID(id); m == nil || !s.mayHaveLostLogTail(m, &troupev1.CatalogJoin{BootId: r.BootID, CleanShutdown: r.CleanShutdown}) {
 		return s
 	}
 	next := *s
@@ -163,7 +163,7 @@ func (s *State) AfterRestart(id string, r RestartInfo) *State {
 
 // stores tells whether the disk of a member that joins has a copy of a process's log.
 func (s *State) hasReplicaLog(e *troupev1.CatalogJoin, of topology.IncarnationID) bool {
-	return slices.Contains(e.GetStored(), uint32(of))
+	return slices.Contains(e.GetReplicaLogs(), uint32(of))
 }
 
 // stored returns the members of whose logs m had copies in sync, which are on the disk that it joins with.

@@ -71,7 +71,7 @@ func TestWhenLogsAreCut(t *testing.T) {
 			s.shards[0].Epoch++
 		}
 		e, v := restart("b", c.RestartInfo), View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, m.ID[:1] == c.heard }}
-		if cut := s.Prerequisite(e, v).GetRewind() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
+		if cut := s.Prerequisite(e, v).GetTruncate() != nil; cut != c.cut || !cut && s.MustAwaitPeers(e, v) != c.waits {
 			t.Errorf("%s: cut %v, waits %v", c.name, cut, s.MustAwaitPeers(e, v))
 		}
 	}

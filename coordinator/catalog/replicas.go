@@ -18,16 +18,16 @@ type IncarnationRef struct {
 // process returns m's process by name.
 func (m *Member) incarnationRef() IncarnationRef { return IncarnationRef{m.ID, m.Incarnation} }
 
-func (p IncarnationRef) encode() *troupev1.CatalogProcess {
-	return &troupev1.CatalogProcess{Id: []byte(p.ID), Incarnation: p.Incarnation}
+func (p IncarnationRef) encode() *troupev1.CatalogIncarnation {
+	return &troupev1.CatalogIncarnation{Id: []byte(p.ID), Incarnation: p.Incarnation}
 }
 
 // NewCopyAdd says that the process by has all of the log of m's process, and the data of these shards under their present
 // epochs. m's process must wait for it from before the entry is proposed. The entry has no effect once the copies have
 // changed that m has here.
 func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredShard) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_CopyAdd{CopyAdd: &troupev1.CatalogCopyAdd{
-		Owner: m.incarnationRef().encode(), Copy: replica.encode(), Copied: m.inSyncVersion, Shards: encodeStoredShards(shards),
+	return &Entry{Change: &troupev1.CatalogEntry_ReplicaAdd{ReplicaAdd: &troupev1.CatalogReplicaAdd{
+		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion, Shards: encodeStoredShards(shards),
 	}}}
 }
 
@@ -35,24 +35,24 @@ func NewReplicaAdd(m *Member, replica IncarnationRef, shards []topology.StoredSh
 // entry is known to be carried out. From then on no earlier NewCopyAdd has an effect. alone: m reaches no other member,
 // so the leader may refuse it, see Sick.
 func NewReplicaDrop(m *Member, replica IncarnationRef, isolated bool) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_CopyDrop{CopyDrop: &troupev1.CatalogCopyDrop{
-		Owner: m.incarnationRef().encode(), Copy: replica.encode(), Copied: m.inSyncVersion, Alone: isolated,
+	return &Entry{Change: &troupev1.CatalogEntry_ReplicaDrop{ReplicaDrop: &troupev1.CatalogReplicaDrop{
+		Primary: m.incarnationRef().encode(), Replica: replica.encode(), InSyncVersion: m.inSyncVersion, Isolated: isolated,
 	}}}
 }
 
 // NewCovered says that all copies of the log of m's process have the data of these shards, under their present epochs. It has
 // no effect once the copies have changed that m has here.
 func NewMarkReplicated(m *Member, shards []topology.StoredShard) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_Covered{Covered: &troupev1.CatalogCovered{
-		Owner: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), Copied: m.inSyncVersion,
+	return &Entry{Change: &troupev1.CatalogEntry_MarkReplicated{MarkReplicated: &troupev1.CatalogMarkReplicated{
+		Primary: m.incarnationRef().encode(), Shards: encodeStoredShards(shards), InSyncVersion: m.inSyncVersion,
 	}}}
 }
 
 // NewTakeOver gives the shards of m's process, and all that it has promised, to heir, which must have a copy of its log that
 // is in sync. ended: that process has ended for certain, else m must be down. In either case the process is over for good.
 func NewFailover(m, promoted *Member, ended bool, keys []KeyCount, at int64) *Entry {
-	return &Entry{Change: &troupev1.CatalogEntry_TakeOver{TakeOver: &troupev1.CatalogTakeOver{
-		Dead: m.incarnationRef().encode(), Heir: promoted.incarnationRef().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
+	return &Entry{Change: &troupev1.CatalogEntry_Failover{Failover: &troupev1.CatalogFailover{
+		Dead: m.incarnationRef().encode(), Candidate: promoted.incarnationRef().encode(), At: at, Keys: encodeKeys(keys), Ended: ended,
 		Stale: m.HasStaleReplica(&promoted.Member),
 	}}}
 }
@@ -85,17 +85,17 @@ func (s *State) PromotionCandidate(m *Member, eligible func(*Member) bool) (chos
 }
 
 // copyAdd takes a copy into those of its owner that may take over.
-func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
-	primary, refused := s.lookupRef(e.GetOwner())
+func (s *State) applyReplicaAdd(e *troupev1.CatalogReplicaAdd) Result {
+	primary, refused := s.lookupRef(e.GetPrimary())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	replica, refused := s.lookupRef(e.GetCopy())
+	replica, refused := s.lookupRef(e.GetReplica())
 	free := slices.Index(primary.InSync[:], topology.Replica{})
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != primary.inSyncVersion:
+	case e.GetInSyncVersion() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
 	case primary == replica || replica.State == topology.Down || replica.Witness:
 		return refuse(IneligibleTarget)
@@ -121,7 +121,7 @@ func (s *State) applyReplicaAdd(e *troupev1.CatalogCopyAdd) Result {
 }
 
 // have returns those of the shards that are the owner's, under the same epochs.
-func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogKept) map[int]bool {
+func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogStoredShard) map[int]bool {
 	present := map[int]bool{}
 	for _, k := range shards {
 		if i := int(k.GetShard()); i < len(s.shards) && s.shards[i].Primary == primary.Number && s.shards[i].Epoch == k.GetEpoch() {
@@ -133,17 +133,17 @@ func (s *State) currentShards(primary *Member, shards []*troupev1.CatalogKept) m
 
 // copyDrop removes a copy. It is a change even if the copy is not there, so that an entry that adds it, and is still under
 // way, has no effect.
-func (s *State) applyReplicaDrop(e *troupev1.CatalogCopyDrop) Result {
-	primary, refused := s.lookupRef(e.GetOwner())
+func (s *State) applyReplicaDrop(e *troupev1.CatalogReplicaDrop) Result {
+	primary, refused := s.lookupRef(e.GetPrimary())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != primary.inSyncVersion:
+	case e.GetInSyncVersion() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
 	case primary.TruncateAt != 0: // what it has done since the mark must not be acknowledged
 		return refuse(TruncationRequired)
 	}
-	if replica, refused := s.lookupRef(e.GetCopy()); refused == Accepted { // else the process is over, and was removed with that
+	if replica, refused := s.lookupRef(e.GetReplica()); refused == Accepted { // else the process is over, and was removed with that
 		wasInSync := primary.HasInSyncReplica(&replica.Member)
 		keptStale := primary.Stale
 		primary.dropReplicaOn(replica.Number)
@@ -177,12 +177,12 @@ func (m *Member) dropReplicaOn(member topology.MemberNumber) {
 }
 
 // covered notes that shards are in all copies of their owner's log.
-func (s *State) applyMarkReplicated(e *troupev1.CatalogCovered) Result {
-	primary, refused := s.lookupRef(e.GetOwner())
+func (s *State) applyMarkReplicated(e *troupev1.CatalogMarkReplicated) Result {
+	primary, refused := s.lookupRef(e.GetPrimary())
 	switch {
 	case refused != Accepted:
 		return refuse(refused)
-	case e.GetCopied() != primary.inSyncVersion:
+	case e.GetInSyncVersion() != primary.inSyncVersion:
 		return refuse(StaleEpoch)
 	}
 	r := unchanged()
@@ -195,12 +195,12 @@ func (s *State) applyMarkReplicated(e *troupev1.CatalogCovered) Result {
 }
 
 // takeOver gives what a process had to another one that has a copy of its log.
-func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
+func (s *State) applyFailover(e *troupev1.CatalogFailover) Result {
 	failed, refused := s.lookupRef(e.GetDead())
 	if refused != Accepted {
 		return refuse(refused)
 	}
-	promoted, refused := s.lookupRef(e.GetHeir())
+	promoted, refused := s.lookupRef(e.GetCandidate())
 	if refused != Accepted {
 		return refuse(refused)
 	}
@@ -214,7 +214,7 @@ func (s *State) applyFailover(e *troupev1.CatalogTakeOver) Result {
 	loss := topology.Loss{Kind: topology.LossEmptied, At: e.GetAt(), Node: failed.Name}
 	s.setKeyCounts(failed.Number, e.GetKeys())
 	if owned := s.ShardCount(failed.Number); owned > 0 {
-		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(), UnresponsiveMillis: e.GetSilent(), Shards: owned})
+		s.recordFailover(topology.Failover{From: failed.Number, To: promoted.Number, At: e.GetAt(), UnresponsiveMillis: e.GetUnresponsiveMillis(), Shards: owned})
 	}
 	for i := range s.shards {
 		p := &s.shards[i]
@@ -259,7 +259,7 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 	if chosen == nil || complete {
 		return chosen
 	}
-	present := matchingShards(s.shards, e.GetKept())
+	present := matchingShards(s.shards, e.GetStoredShards())
 	for i := range s.shards {
 		if p := &s.shards[i]; p.Primary == m.Number && !p.ReplicatedOn(chosen.IncarnationID) && !present[i] && !s.promotionInterrupted(e, p) {
 			return chosen
@@ -271,7 +271,7 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 // Before returns the entry that is to be carried out before a NewJoin or a NewForget, nil: there is none. With that a copy
 // takes over what the member's process has. The copy must be at a member that is fit.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
-	join, forget := e.GetJoin(), e.GetForget()
+	join, forget := e.GetJoin(), e.GetRemove()
 	m := s.ByID(string(join.GetMember().GetId()) + string(forget.GetId()))
 	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 || s.hasUnclaimedShards(m, join) {
 		return nil

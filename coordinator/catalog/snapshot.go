@@ -24,9 +24,9 @@ func (s *State) Snapshot() []byte {
 	}
 	for _, p := range s.shards {
 		e.Shards = append(e.Shards, &troupev1.CatalogShard{
-			Owner: uint32(p.Primary), Epoch: p.Epoch, To: uint32(p.MoveTarget), Move: p.MoveID,
-			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.SinceEpoch, Brought: p.SourceMoveID,
-			Taken: uint32(p.PromotedFrom), Bare: p.UnderReplicated, Home: uint32(p.PreferredPrimary), Holders: encodeIncarnationSet(p.SurvivingReplicas), Why: uint32(p.MoveReason),
+			Primary: uint32(p.Primary), Epoch: p.Epoch, MoveTarget: uint32(p.MoveTarget), Move: p.MoveID,
+			Keys: p.keys, LostAt: p.LostAt, LostKeys: p.LostKeys, Since: p.SinceEpoch, SourceMove: p.SourceMoveID,
+			PromotedFrom: uint32(p.PromotedFrom), UnderReplicated: p.UnderReplicated, PreferredPrimary: uint32(p.PreferredPrimary), SurvivingReplicas: encodeIncarnationSet(p.SurvivingReplicas), MoveReason: uint32(p.MoveReason),
 			StaleEpoch: p.StaleEpoch,
 		})
 	}
@@ -44,20 +44,20 @@ func (m *Member) encode() *troupev1.CatalogMember {
 	e := &troupev1.CatalogMember{
 		Id: []byte(m.ID), Name: []byte(m.Name), Zone: []byte(m.Zone), Host: []byte(m.Host),
 		ClientPort: uint32(m.ClientPort), GossipPort: uint32(m.GossipPort),
-		ActorPort: uint32(m.ActorPort), StreamPort: uint32(m.PeerPort), SlotsPort: uint32(m.ClusterModePort),
+		ActorPort: uint32(m.ActorPort), PeerPort: uint32(m.PeerPort), ClusterModePort: uint32(m.ClusterModePort),
 		Incarnation: m.Incarnation, RaftId: m.RaftID, Number: uint32(m.Number),
-		Leaving: m.Leaving, Down: m.State == topology.Down, Since: m.Since, Past: m.pastIncarnations, Turned: m.livenessEpoch, Process: uint32(m.IncarnationID), Commands: []byte(m.Commands),
-		Disk: m.DiskID, Copied: m.inSyncVersion, Resting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
-		StoredAt: uint32(m.DiskReplica), Rewind: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
+		Leaving: m.Leaving, Down: m.State == topology.Down, Since: m.Since, PastIncarnations: m.pastIncarnations, LivenessEpoch: m.livenessEpoch, IncarnationId: uint32(m.IncarnationID), Commands: []byte(m.Commands),
+		DiskId: m.DiskID, InSyncVersion: m.inSyncVersion, Restarting: m.Restarting, Witness: m.Witness, Announced: encodeAnnounced(m.Announced),
+		DiskReplica: uint32(m.DiskReplica), TruncateAt: m.TruncateAt, ConsolePort: uint32(m.ConsolePort),
 	}
-	e.Copies, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
+	e.InSync, e.Stale = encodeReplicas(m.InSync), encodeReplicas(m.Stale)
 	return e
 }
 
-func encodeReplicas(set replicaSet) (e []*troupev1.CatalogCopy) {
+func encodeReplicas(set replicaSet) (e []*troupev1.CatalogReplica) {
 	for _, c := range set {
 		if c != (topology.Replica{}) {
-			e = append(e, &troupev1.CatalogCopy{Member: uint32(c.Member), Process: uint32(c.IncarnationID)})
+			e = append(e, &troupev1.CatalogReplica{Member: uint32(c.Member), IncarnationId: uint32(c.IncarnationID)})
 		}
 	}
 	return e
@@ -87,14 +87,14 @@ func (s *State) Restore(data []byte) error {
 	}
 	for _, v := range e.GetMembers() {
 		m, ok := newMember(v, v.GetSince())
-		if !ok || max(v.GetNumber(), v.GetStoredAt()) > MaxMembers || v.GetProcess() > topology.MaxIncarnationID {
+		if !ok || max(v.GetNumber(), v.GetDiskReplica()) > MaxMembers || v.GetIncarnationId() > topology.MaxIncarnationID {
 			return errors.New("restore catalog: a member makes no sense")
 		}
-		m.Number, m.Leaving, m.Restarting, m.pastIncarnations = topology.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetResting(), v.GetPast()
+		m.Number, m.Leaving, m.Restarting, m.pastIncarnations = topology.MemberNumber(v.GetNumber()), v.GetLeaving(), v.GetRestarting(), v.GetPastIncarnations()
 		m.setState(v.GetDown(), v.GetSince(), 0)
-		m.livenessEpoch, m.IncarnationID, m.inSyncVersion = v.GetTurned(), topology.IncarnationID(v.GetProcess()), v.GetCopied()
-		m.DiskReplica, m.TruncateAt = topology.MemberNumber(v.GetStoredAt()), v.GetRewind()
-		if !restoreReplicas(&m.InSync, v.GetCopies()) || !restoreReplicas(&m.Stale, v.GetStale()) {
+		m.livenessEpoch, m.IncarnationID, m.inSyncVersion = v.GetLivenessEpoch(), topology.IncarnationID(v.GetIncarnationId()), v.GetInSyncVersion()
+		m.DiskReplica, m.TruncateAt = topology.MemberNumber(v.GetDiskReplica()), v.GetTruncateAt()
+		if !restoreReplicas(&m.InSync, v.GetInSync()) || !restoreReplicas(&m.Stale, v.GetStale()) {
 			return errors.New("restore catalog: the copies of a member's log make no sense")
 		}
 		n.members = append(n.members, m)
@@ -117,29 +117,29 @@ func (s *State) Restore(data []byte) error {
 	return nil
 }
 
-func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogCopy) bool {
+func restoreReplicas(set *replicaSet, replicas []*troupev1.CatalogReplica) bool {
 	if len(replicas) > len(set) {
 		return false
 	}
 	for i, c := range replicas {
-		if c.GetMember() > MaxMembers || c.GetProcess() > topology.MaxIncarnationID {
+		if c.GetMember() > MaxMembers || c.GetIncarnationId() > topology.MaxIncarnationID {
 			return false
 		}
-		set[i] = topology.Replica{Member: topology.MemberNumber(c.GetMember()), IncarnationID: topology.IncarnationID(c.GetProcess())}
+		set[i] = topology.Replica{Member: topology.MemberNumber(c.GetMember()), IncarnationID: topology.IncarnationID(c.GetIncarnationId())}
 	}
 	return true
 }
 
 func (s *State) restoreShards(shards []*troupev1.CatalogShard) error {
 	for _, v := range shards {
-		surviving, ok := decodeIncarnationSet(v.GetHolders())
-		if !ok || v.GetOwner() > MaxMembers || max(v.GetTo(), v.GetHome()) > MaxMembers || v.GetTaken() > topology.MaxIncarnationID {
+		surviving, ok := decodeIncarnationSet(v.GetSurvivingReplicas())
+		if !ok || v.GetPrimary() > MaxMembers || max(v.GetMoveTarget(), v.GetPreferredPrimary()) > MaxMembers || v.GetPromotedFrom() > topology.MaxIncarnationID {
 			return errors.New("restore catalog: a shard makes no sense")
 		}
 		s.shards = append(s.shards, shard{keys: v.GetKeys(), Assignment: topology.Assignment{
-			Primary: topology.MemberNumber(v.GetOwner()), Epoch: v.GetEpoch(), MoveTarget: topology.MemberNumber(v.GetTo()), MoveID: v.GetMove(),
-			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetBrought(),
-			PromotedFrom: topology.IncarnationID(v.GetTaken()), UnderReplicated: v.GetBare(), PreferredPrimary: topology.MemberNumber(v.GetHome()), SurvivingReplicas: surviving, MoveReason: uint8(v.GetWhy()),
+			Primary: topology.MemberNumber(v.GetPrimary()), Epoch: v.GetEpoch(), MoveTarget: topology.MemberNumber(v.GetMoveTarget()), MoveID: v.GetMove(),
+			LostAt: v.GetLostAt(), LostKeys: v.GetLostKeys(), SinceEpoch: v.GetSince(), SourceMoveID: v.GetSourceMove(),
+			PromotedFrom: topology.IncarnationID(v.GetPromotedFrom()), UnderReplicated: v.GetUnderReplicated(), PreferredPrimary: topology.MemberNumber(v.GetPreferredPrimary()), SurvivingReplicas: surviving, MoveReason: uint8(v.GetMoveReason()),
 			StaleEpoch: v.GetStaleEpoch(),
 		}})
 	}

@@ -51,7 +51,7 @@ func (s *State) staleCandidate(m *Member, eligible func(*Member) bool) *Member {
 // staleHeirFirst returns the stale replica to promote before m's next process joins, or nil if there is none or the
 // new process may have the data itself.
 func (s *State) staleCandidateBeforeJoin(m *Member, join *troupev1.CatalogJoin, eligible func(*Member) bool) *Member {
-	if m.DiskID != 0 || len(join.GetKept()) > 0 {
+	if m.DiskID != 0 || len(join.GetStoredShards()) > 0 {
 		return nil
 	}
 	return s.staleCandidate(m, eligible)

@@ -37,7 +37,7 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 		l := rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "joins")
 		join := again(l, uint64(rapid.IntRange(1, 12).Draw(t, "incarnation")), uint64(l[0])+
 			uint64(rapid.IntRange(0, 1).Draw(t, "raft")), keys, at)
-		join.GetJoin().Member.Disk = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
+		join.GetJoin().Member.DiskId = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
 		if rapid.Bool().Draw(t, "has kept data") {
 			AddStoredShards(join, []topology.StoredShard{{Shard: shard, Epoch: late(assigned.Epoch, "kept"), MoveID: assigned.SourceMoveID}})
 		}
@@ -349,10 +349,10 @@ func TestRestoreRefusesWhatIsNoState(t *testing.T) {
 	apply(NewSettings("a", "1", "b", "2"))
 	complete := s.Snapshot()
 	for name, spoil := range map[string]func(e *troupev1.CatalogSnapshot){
-		"no owner":         func(e *troupev1.CatalogSnapshot) { e.Shards[0].Owner = 9 },
-		"owner too great":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Owner = 1<<16 + 1 },
+		"no owner":         func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
+		"owner too great":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
 		"no epoch":         func(e *troupev1.CatalogSnapshot) { e.Shards[1].Epoch = 0 },
-		"moves home":       func(e *troupev1.CatalogSnapshot) { e.Shards[0].To = 1 },
+		"moves home":       func(e *troupev1.CatalogSnapshot) { e.Shards[0].MoveTarget = 1 },
 		"half a move":      func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 0 },
 		"a move to come":   func(e *troupev1.CatalogSnapshot) { e.Shards[0].Move = 99 },
 		"two of a number":  func(e *troupev1.CatalogSnapshot) { e.Members[1].Number = 1 },
@@ -415,9 +415,9 @@ func FuzzApply(f *testing.F) {
 	for _, e := range []*Entry{
 		NewBootstrap(id("c"), "c", 4, someone("a", 1, 1), 0), NewJoin(someone("b", 2, 9), []KeyCount{{1, 2}}, 3), NewLead(3),
 		NewLeaving(id("a"), 1), NewMoveBegin(1, 1, id("b")), NewMoveCommit(1, 12), NewSettings("a", "b"), NewScriptFlush(),
-		{Change: &troupev1.CatalogEntry_Forget{Forget: &troupev1.CatalogForget{Id: []byte(id("b")), Owners: []*troupev1.CatalogOwner{{Shard: 9}}}}},
-		{Change: &troupev1.CatalogEntry_CopyAdd{}}, {Change: &troupev1.CatalogEntry_CopyDrop{}}, {Change: &troupev1.CatalogEntry_Covered{}},
-		{Change: &troupev1.CatalogEntry_TakeOver{}}, {Change: &troupev1.CatalogEntry_Down{}}, {Change: &troupev1.CatalogEntry_Bootstrap{}},
+		{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id("b")), Primaries: []*troupev1.CatalogPrimary{{Shard: 9}}}}},
+		{Change: &troupev1.CatalogEntry_ReplicaAdd{}}, {Change: &troupev1.CatalogEntry_ReplicaDrop{}}, {Change: &troupev1.CatalogEntry_MarkReplicated{}},
+		{Change: &troupev1.CatalogEntry_Failover{}}, {Change: &troupev1.CatalogEntry_Down{}}, {Change: &troupev1.CatalogEntry_Bootstrap{}},
 	} {
 		f.Add(e.Encode())
 	}

@@ -214,11 +214,11 @@ func (p *play) run(line string) string {
 		e, err := p.s.NewRemove(id(a.word(0)), a.keys(), int64(a.number("at", 0)))
 		if err != nil {
 			// The entry itself must be refused for the same reason.
-			e = &Entry{Change: &troupev1.CatalogEntry_Forget{Forget: &troupev1.CatalogForget{Id: []byte(id(a.word(0)))}}}
+			e = &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id(a.word(0)))}}}
 			return err.Error() + "; " + p.apply(e)
 		}
 		if a.word(1) == "late" { // the plan leaves a shard out
-			e.GetForget().Owners = e.GetForget().Owners[1:]
+			e.GetRemove().Primaries = e.GetRemove().Primaries[1:]
 		}
 		return p.apply(e)
 	}

@@ -29,11 +29,11 @@ func supports(m *troupev1.CatalogMember, version uint32) bool {
 // NewRaise returns an entry that puts a cluster version in force. The entry is refused if a member has joined, left or
 // restarted in the meantime, because a new process might not support that version.
 func NewRaise(members []Member, version uint32) *Entry {
-	e := &troupev1.CatalogRaise{ClusterVersion: version}
+	e := &troupev1.CatalogRaiseVersion{ClusterVersion: version}
 	for i := range members {
 		e.Members = append(e.Members, members[i].incarnationRef().encode())
 	}
-	return &Entry{Change: &troupev1.CatalogEntry_Raise{Raise: e}}
+	return &Entry{Change: &troupev1.CatalogEntry_RaiseVersion{RaiseVersion: e}}
 }
 
 // raises proposes the next cluster version once the heartbeats of all members declare support for it.
@@ -45,7 +45,7 @@ func raises(s *State, v View) []Action {
 	return []Action{Propose{NewRaise(s.members, next), fmt.Sprint("all members support cluster version ", next)}}
 }
 
-func (s *State) raise(e *troupev1.CatalogRaise) Result {
+func (s *State) raise(e *troupev1.CatalogRaiseVersion) Result {
 	if len(e.GetMembers()) != len(s.members) {
 		return refuse(StalePlan)
 	}

@@ -74,7 +74,7 @@ func (c *Cluster) proposeLocally(ctx context.Context, e *catalog.Entry) (catalog
 	} else if first != nil {
 		if r, err := c.proposeLocally(ctx, first); err != nil {
 			return catalog.Result{}, err
-		} else if r.Refused == catalog.IneligibleTarget && e.GetForget() != nil { // the shards would open empty, though there is a copy
+		} else if r.Refused == catalog.IneligibleTarget && e.GetRemove() != nil { // the shards would open empty, though there is a copy
 			return catalog.Result{Refused: catalog.FailoverPending}, nil
 		}
 	}
@@ -153,7 +153,7 @@ func (c *Cluster) handlePropose(ctx context.Context, from transport.From, payloa
 	}
 	switch e.GetChange().(type) {
 	case *troupev1.CatalogEntry_Bootstrap, *troupev1.CatalogEntry_Lead, *troupev1.CatalogEntry_Down, *troupev1.CatalogEntry_Up,
-		*troupev1.CatalogEntry_TakeOver, *troupev1.CatalogEntry_Raise, *troupev1.CatalogEntry_Rewind:
+		*troupev1.CatalogEntry_Failover, *troupev1.CatalogEntry_RaiseVersion, *troupev1.CatalogEntry_Truncate:
 		return nil, errMalformed // only the leader itself may propose it
 	}
 	isMember := false

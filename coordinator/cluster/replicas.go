@@ -29,7 +29,7 @@ func (c *Cluster) AddReplica(ctx context.Context, replica topology.Replica, stor
 func (c *Cluster) DropReplica(ctx context.Context, replica topology.Replica, isolated, retained bool) error {
 	err := c.proposeReplicaChange(ctx, replica, func(me *catalog.Member, ref catalog.IncarnationRef) *catalog.Entry {
 		e := catalog.NewReplicaDrop(me, ref, isolated)
-		e.GetCopyDrop().Retained = retained
+		e.GetReplicaDrop().Retained = retained
 		return e
 	})
 	if errors.Is(err, errReplicaEnded) {
@@ -139,20 +139,20 @@ func (c *Cluster) screenProposal(e *catalog.Entry) (first *catalog.Entry, refuse
 		c.reports.Lock()
 		defer c.reports.Unlock()
 		v := c.leaderView(&consensus.Status{})
-		if first = s.Prerequisite(e, v); first.GetRewind() != nil && c.hasSurvivor(s) {
+		if first = s.Prerequisite(e, v); first.GetTruncate() != nil && c.hasSurvivor(s) {
 			first = nil
 		}
-		if first.GetRewind() == nil && s.MustAwaitPeers(e, v) {
+		if first.GetTruncate() == nil && s.MustAwaitPeers(e, v) {
 			refused = catalog.AwaitingPeers
 		}
 		if first != nil || refused != catalog.Accepted {
 			return
 		}
-		drop := e.GetCopyDrop()
-		primary := s.ByID(string(drop.GetOwner().GetId()))
+		drop := e.GetReplicaDrop()
+		primary := s.ByID(string(drop.GetPrimary().GetId()))
 		switch {
 		case primary == nil:
-		case drop.GetAlone() && s.ShouldFailOverIsolated(primary, v):
+		case drop.GetIsolated() && s.ShouldFailOverIsolated(primary, v):
 			c.opts.Logger.Warn("a node reaches no other, and its copy is up: that is to take over", "node", primary.Name)
 			c.reports.isolated[primary.ID] = primary.Incarnation
 			refused = catalog.ReplicaRequired

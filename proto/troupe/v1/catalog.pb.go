@@ -21,11 +21,10 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// CatalogEntry is one entry of the catalog's log. All text is bytes: names and
-// values come from people, and an entry can be written whatever they hold.
+// CatalogEntry is one entry in the catalog's Raft log.
 type CatalogEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Tells the proposer its own entry when it is applied; 0: nobody waits.
+	// Lets the proposer recognize its entry when the entry is applied. It is 0 if the proposer does not wait.
 	Request uint64 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"`
 	// Types that are valid to be assigned to Change:
 	//
@@ -37,7 +36,7 @@ type CatalogEntry struct {
 	//	*CatalogEntry_Leaving
 	//	*CatalogEntry_Stay
 	//	*CatalogEntry_Left
-	//	*CatalogEntry_Forget
+	//	*CatalogEntry_Remove
 	//	*CatalogEntry_MoveBegin
 	//	*CatalogEntry_MoveCommit
 	//	*CatalogEntry_MoveAbort
@@ -46,15 +45,15 @@ type CatalogEntry struct {
 	//	*CatalogEntry_ScriptFlush
 	//	*CatalogEntry_FunctionSwap
 	//	*CatalogEntry_Balance
-	//	*CatalogEntry_CopyAdd
-	//	*CatalogEntry_CopyDrop
-	//	*CatalogEntry_Covered
-	//	*CatalogEntry_TakeOver
-	//	*CatalogEntry_Raise
-	//	*CatalogEntry_Rest
-	//	*CatalogEntry_HandOver
-	//	*CatalogEntry_Mark
-	//	*CatalogEntry_Rewind
+	//	*CatalogEntry_ReplicaAdd
+	//	*CatalogEntry_ReplicaDrop
+	//	*CatalogEntry_MarkReplicated
+	//	*CatalogEntry_Failover
+	//	*CatalogEntry_RaiseVersion
+	//	*CatalogEntry_GracefulRestart
+	//	*CatalogEntry_Switchover
+	//	*CatalogEntry_RecoveryPoint
+	//	*CatalogEntry_Truncate
 	//	*CatalogEntry_SettingsSwap
 	//	*CatalogEntry_AcknowledgeLoss
 	Change        isCatalogEntry_Change `protobuf_oneof:"change"`
@@ -178,10 +177,10 @@ func (x *CatalogEntry) GetLeft() *CatalogLeft {
 	return nil
 }
 
-func (x *CatalogEntry) GetForget() *CatalogForget {
+func (x *CatalogEntry) GetRemove() *CatalogRemove {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_Forget); ok {
-			return x.Forget
+		if x, ok := x.Change.(*CatalogEntry_Remove); ok {
+			return x.Remove
 		}
 	}
 	return nil
@@ -259,82 +258,82 @@ func (x *CatalogEntry) GetBalance() *CatalogBalance {
 	return nil
 }
 
-func (x *CatalogEntry) GetCopyAdd() *CatalogCopyAdd {
+func (x *CatalogEntry) GetReplicaAdd() *CatalogReplicaAdd {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_CopyAdd); ok {
-			return x.CopyAdd
+		if x, ok := x.Change.(*CatalogEntry_ReplicaAdd); ok {
+			return x.ReplicaAdd
 		}
 	}
 	return nil
 }
 
-func (x *CatalogEntry) GetCopyDrop() *CatalogCopyDrop {
+func (x *CatalogEntry) GetReplicaDrop() *CatalogReplicaDrop {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_CopyDrop); ok {
-			return x.CopyDrop
+		if x, ok := x.Change.(*CatalogEntry_ReplicaDrop); ok {
+			return x.ReplicaDrop
 		}
 	}
 	return nil
 }
 
-func (x *CatalogEntry) GetCovered() *CatalogCovered {
+func (x *CatalogEntry) GetMarkReplicated() *CatalogMarkReplicated {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_Covered); ok {
-			return x.Covered
+		if x, ok := x.Change.(*CatalogEntry_MarkReplicated); ok {
+			return x.MarkReplicated
 		}
 	}
 	return nil
 }
 
-func (x *CatalogEntry) GetTakeOver() *CatalogTakeOver {
+func (x *CatalogEntry) GetFailover() *CatalogFailover {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_TakeOver); ok {
-			return x.TakeOver
+		if x, ok := x.Change.(*CatalogEntry_Failover); ok {
+			return x.Failover
 		}
 	}
 	return nil
 }
 
-func (x *CatalogEntry) GetRaise() *CatalogRaise {
+func (x *CatalogEntry) GetRaiseVersion() *CatalogRaiseVersion {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_Raise); ok {
-			return x.Raise
+		if x, ok := x.Change.(*CatalogEntry_RaiseVersion); ok {
+			return x.RaiseVersion
 		}
 	}
 	return nil
 }
 
-func (x *CatalogEntry) GetRest() *CatalogRest {
+func (x *CatalogEntry) GetGracefulRestart() *CatalogGracefulRestart {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_Rest); ok {
-			return x.Rest
+		if x, ok := x.Change.(*CatalogEntry_GracefulRestart); ok {
+			return x.GracefulRestart
 		}
 	}
 	return nil
 }
 
-func (x *CatalogEntry) GetHandOver() *CatalogHandOver {
+func (x *CatalogEntry) GetSwitchover() *CatalogSwitchover {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_HandOver); ok {
-			return x.HandOver
+		if x, ok := x.Change.(*CatalogEntry_Switchover); ok {
+			return x.Switchover
 		}
 	}
 	return nil
 }
 
-func (x *CatalogEntry) GetMark() *CatalogMark {
+func (x *CatalogEntry) GetRecoveryPoint() *CatalogRecoveryPoint {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_Mark); ok {
-			return x.Mark
+		if x, ok := x.Change.(*CatalogEntry_RecoveryPoint); ok {
+			return x.RecoveryPoint
 		}
 	}
 	return nil
 }
 
-func (x *CatalogEntry) GetRewind() *CatalogRewind {
+func (x *CatalogEntry) GetTruncate() *CatalogTruncate {
 	if x != nil {
-		if x, ok := x.Change.(*CatalogEntry_Rewind); ok {
-			return x.Rewind
+		if x, ok := x.Change.(*CatalogEntry_Truncate); ok {
+			return x.Truncate
 		}
 	}
 	return nil
@@ -394,8 +393,8 @@ type CatalogEntry_Left struct {
 	Left *CatalogLeft `protobuf:"bytes,9,opt,name=left,proto3,oneof"`
 }
 
-type CatalogEntry_Forget struct {
-	Forget *CatalogForget `protobuf:"bytes,10,opt,name=forget,proto3,oneof"`
+type CatalogEntry_Remove struct {
+	Remove *CatalogRemove `protobuf:"bytes,10,opt,name=remove,proto3,oneof"`
 }
 
 type CatalogEntry_MoveBegin struct {
@@ -430,40 +429,40 @@ type CatalogEntry_Balance struct {
 	Balance *CatalogBalance `protobuf:"bytes,17,opt,name=balance,proto3,oneof"`
 }
 
-type CatalogEntry_CopyAdd struct {
-	CopyAdd *CatalogCopyAdd `protobuf:"bytes,18,opt,name=copy_add,json=copyAdd,proto3,oneof"`
+type CatalogEntry_ReplicaAdd struct {
+	ReplicaAdd *CatalogReplicaAdd `protobuf:"bytes,18,opt,name=replica_add,json=replicaAdd,proto3,oneof"`
 }
 
-type CatalogEntry_CopyDrop struct {
-	CopyDrop *CatalogCopyDrop `protobuf:"bytes,19,opt,name=copy_drop,json=copyDrop,proto3,oneof"`
+type CatalogEntry_ReplicaDrop struct {
+	ReplicaDrop *CatalogReplicaDrop `protobuf:"bytes,19,opt,name=replica_drop,json=replicaDrop,proto3,oneof"`
 }
 
-type CatalogEntry_Covered struct {
-	Covered *CatalogCovered `protobuf:"bytes,20,opt,name=covered,proto3,oneof"`
+type CatalogEntry_MarkReplicated struct {
+	MarkReplicated *CatalogMarkReplicated `protobuf:"bytes,20,opt,name=mark_replicated,json=markReplicated,proto3,oneof"`
 }
 
-type CatalogEntry_TakeOver struct {
-	TakeOver *CatalogTakeOver `protobuf:"bytes,21,opt,name=take_over,json=takeOver,proto3,oneof"`
+type CatalogEntry_Failover struct {
+	Failover *CatalogFailover `protobuf:"bytes,21,opt,name=failover,proto3,oneof"`
 }
 
-type CatalogEntry_Raise struct {
-	Raise *CatalogRaise `protobuf:"bytes,22,opt,name=raise,proto3,oneof"`
+type CatalogEntry_RaiseVersion struct {
+	RaiseVersion *CatalogRaiseVersion `protobuf:"bytes,22,opt,name=raise_version,json=raiseVersion,proto3,oneof"`
 }
 
-type CatalogEntry_Rest struct {
-	Rest *CatalogRest `protobuf:"bytes,23,opt,name=rest,proto3,oneof"`
+type CatalogEntry_GracefulRestart struct {
+	GracefulRestart *CatalogGracefulRestart `protobuf:"bytes,23,opt,name=graceful_restart,json=gracefulRestart,proto3,oneof"`
 }
 
-type CatalogEntry_HandOver struct {
-	HandOver *CatalogHandOver `protobuf:"bytes,24,opt,name=hand_over,json=handOver,proto3,oneof"`
+type CatalogEntry_Switchover struct {
+	Switchover *CatalogSwitchover `protobuf:"bytes,24,opt,name=switchover,proto3,oneof"`
 }
 
-type CatalogEntry_Mark struct {
-	Mark *CatalogMark `protobuf:"bytes,40,opt,name=mark,proto3,oneof"`
+type CatalogEntry_RecoveryPoint struct {
+	RecoveryPoint *CatalogRecoveryPoint `protobuf:"bytes,40,opt,name=recovery_point,json=recoveryPoint,proto3,oneof"`
 }
 
-type CatalogEntry_Rewind struct {
-	Rewind *CatalogRewind `protobuf:"bytes,41,opt,name=rewind,proto3,oneof"`
+type CatalogEntry_Truncate struct {
+	Truncate *CatalogTruncate `protobuf:"bytes,41,opt,name=truncate,proto3,oneof"`
 }
 
 type CatalogEntry_SettingsSwap struct {
@@ -490,7 +489,7 @@ func (*CatalogEntry_Stay) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Left) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_Forget) isCatalogEntry_Change() {}
+func (*CatalogEntry_Remove) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_MoveBegin) isCatalogEntry_Change() {}
 
@@ -508,29 +507,29 @@ func (*CatalogEntry_FunctionSwap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_Balance) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_CopyAdd) isCatalogEntry_Change() {}
+func (*CatalogEntry_ReplicaAdd) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_CopyDrop) isCatalogEntry_Change() {}
+func (*CatalogEntry_ReplicaDrop) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_Covered) isCatalogEntry_Change() {}
+func (*CatalogEntry_MarkReplicated) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_TakeOver) isCatalogEntry_Change() {}
+func (*CatalogEntry_Failover) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_Raise) isCatalogEntry_Change() {}
+func (*CatalogEntry_RaiseVersion) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_Rest) isCatalogEntry_Change() {}
+func (*CatalogEntry_GracefulRestart) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_HandOver) isCatalogEntry_Change() {}
+func (*CatalogEntry_Switchover) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_Mark) isCatalogEntry_Change() {}
+func (*CatalogEntry_RecoveryPoint) isCatalogEntry_Change() {}
 
-func (*CatalogEntry_Rewind) isCatalogEntry_Change() {}
+func (*CatalogEntry_Truncate) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_SettingsSwap) isCatalogEntry_Change() {}
 
 func (*CatalogEntry_AcknowledgeLoss) isCatalogEntry_Change() {}
 
-// CatalogBootstrap founds the cluster: its first member owns all shards.
+// CatalogBootstrap creates the cluster. The first member becomes the primary of every shard.
 type CatalogBootstrap struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId []byte                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -538,7 +537,7 @@ type CatalogBootstrap struct {
 	Shards    uint32                 `protobuf:"varint,3,opt,name=shards,proto3" json:"shards,omitempty"`
 	Member    *CatalogMember         `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`
 	At        int64                  `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
-	// What holds for all nodes from the first moment.
+	// The initial cluster-wide settings.
 	Settings      []*CatalogSetting `protobuf:"bytes,6,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -616,8 +615,7 @@ func (x *CatalogBootstrap) GetSettings() []*CatalogSetting {
 	return nil
 }
 
-// CatalogLead opens the term of a new leader: from here on, what an earlier leader
-// still proposes about leases is void.
+// CatalogLead starts the term of a new leader. Lease decisions that earlier leaders proposed are ignored after it.
 type CatalogLead struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
@@ -662,30 +660,29 @@ func (x *CatalogLead) GetTerm() uint64 {
 	return 0
 }
 
-// CatalogJoin takes a member in, or back.
+// CatalogJoin admits a new member or readmits a restarted one.
 type CatalogJoin struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Member *CatalogMember         `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
 	At     int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
-	// How many keys its shards held, as it said last; they are lost if its
-	// incarnation is new.
+	// The last reported key counts of the member's shards. These keys are lost if the incarnation is new.
 	Keys []*CatalogKeys `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
-	// Settings that it was started with, and that must be the cluster's. A value is a
-	// digest: a wrong password is nobody's to keep.
+	// Settings that the node was started with and that must match the cluster's. The values are digests, so that a wrong
+	// password is never stored in the log.
 	Claims []*CatalogSetting `protobuf:"bytes,4,rep,name=claims,proto3" json:"claims,omitempty"`
-	// The incarnation of its last process, if that has ended for certain. Else it may
-	// still serve, and must be down first.
+	// The member's previous incarnation, if it is known to have stopped. Otherwise that incarnation may still be
+	// serving, and it must be declared down first.
 	Ended uint64 `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
-	// The data of its shards that is on its disk.
-	Kept []*CatalogKept `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`
-	// The processes of other members whose logs its disk has copies of.
-	Stored []uint32 `protobuf:"varint,40,rep,packed,name=stored,proto3" json:"stored,omitempty"`
-	// Names this start of its machine; 0: not known.
-	Boot uint64 `protobuf:"varint,41,opt,name=boot,proto3" json:"boot,omitempty"`
-	// The incarnation of the last process that has made all of its log durable before it ended.
-	Closed uint64 `protobuf:"varint,42,opt,name=closed,proto3" json:"closed,omitempty"`
-	// The position at which it has cut off the log of its last process, as it was told to.
-	Rewound       uint64 `protobuf:"varint,43,opt,name=rewound,proto3" json:"rewound,omitempty"`
+	// The shards whose data is on the member's disk.
+	StoredShards []*CatalogStoredShard `protobuf:"bytes,6,rep,name=stored_shards,json=storedShards,proto3" json:"stored_shards,omitempty"`
+	// The incarnation IDs of the primaries whose replicated logs are on the member's disk.
+	ReplicaLogs []uint32 `protobuf:"varint,40,rep,packed,name=replica_logs,json=replicaLogs,proto3" json:"replica_logs,omitempty"`
+	// Identifies the current boot of the member's machine. It is 0 if unknown.
+	BootId uint64 `protobuf:"varint,41,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
+	// The last incarnation that synced its whole log before it stopped.
+	CleanShutdown uint64 `protobuf:"varint,42,opt,name=clean_shutdown,json=cleanShutdown,proto3" json:"clean_shutdown,omitempty"`
+	// The position at which the member truncated the log of its previous incarnation, as CatalogTruncate required.
+	TruncatedAt   uint64 `protobuf:"varint,43,opt,name=truncated_at,json=truncatedAt,proto3" json:"truncated_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -755,68 +752,68 @@ func (x *CatalogJoin) GetEnded() uint64 {
 	return 0
 }
 
-func (x *CatalogJoin) GetKept() []*CatalogKept {
+func (x *CatalogJoin) GetStoredShards() []*CatalogStoredShard {
 	if x != nil {
-		return x.Kept
+		return x.StoredShards
 	}
 	return nil
 }
 
-func (x *CatalogJoin) GetStored() []uint32 {
+func (x *CatalogJoin) GetReplicaLogs() []uint32 {
 	if x != nil {
-		return x.Stored
+		return x.ReplicaLogs
 	}
 	return nil
 }
 
-func (x *CatalogJoin) GetBoot() uint64 {
+func (x *CatalogJoin) GetBootId() uint64 {
 	if x != nil {
-		return x.Boot
+		return x.BootId
 	}
 	return 0
 }
 
-func (x *CatalogJoin) GetClosed() uint64 {
+func (x *CatalogJoin) GetCleanShutdown() uint64 {
 	if x != nil {
-		return x.Closed
+		return x.CleanShutdown
 	}
 	return 0
 }
 
-func (x *CatalogJoin) GetRewound() uint64 {
+func (x *CatalogJoin) GetTruncatedAt() uint64 {
 	if x != nil {
-		return x.Rewound
+		return x.TruncatedAt
 	}
 	return 0
 }
 
-// CatalogMark is one moment in the logs of all processes, up to which all disks have them.
-type CatalogMark struct {
+// CatalogRecoveryPoint is a consistent cut through the logs of all nodes that is durable on every disk.
+type CatalogRecoveryPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Marks are counted. In an entry this is the number of the mark before.
+	// The sequence number of the recovery point. In an entry, it is the number of the preceding recovery point.
 	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// The sum of the epochs of all shards. The mark is of no use once that has changed.
+	// The sum of the epochs of all shards. The recovery point becomes invalid when this sum changes.
 	Layout uint64 `protobuf:"varint,2,opt,name=layout,proto3" json:"layout,omitempty"`
-	// None: there is no such moment.
+	// Empty if there is no recovery point.
 	Positions     []*CatalogPosition `protobuf:"bytes,3,rep,name=positions,proto3" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogMark) Reset() {
-	*x = CatalogMark{}
+func (x *CatalogRecoveryPoint) Reset() {
+	*x = CatalogRecoveryPoint{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogMark) String() string {
+func (x *CatalogRecoveryPoint) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogMark) ProtoMessage() {}
+func (*CatalogRecoveryPoint) ProtoMessage() {}
 
-func (x *CatalogMark) ProtoReflect() protoreflect.Message {
+func (x *CatalogRecoveryPoint) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -828,38 +825,39 @@ func (x *CatalogMark) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogMark.ProtoReflect.Descriptor instead.
-func (*CatalogMark) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogRecoveryPoint.ProtoReflect.Descriptor instead.
+func (*CatalogRecoveryPoint) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *CatalogMark) GetNumber() uint64 {
+func (x *CatalogRecoveryPoint) GetNumber() uint64 {
 	if x != nil {
 		return x.Number
 	}
 	return 0
 }
 
-func (x *CatalogMark) GetLayout() uint64 {
+func (x *CatalogRecoveryPoint) GetLayout() uint64 {
 	if x != nil {
 		return x.Layout
 	}
 	return 0
 }
 
-func (x *CatalogMark) GetPositions() []*CatalogPosition {
+func (x *CatalogRecoveryPoint) GetPositions() []*CatalogPosition {
 	if x != nil {
 		return x.Positions
 	}
 	return nil
 }
 
+// CatalogPosition is a position in the log of one incarnation.
 type CatalogPosition struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Process  uint32                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`
-	Position uint64                 `protobuf:"varint,2,opt,name=position,proto3" json:"position,omitempty"`
-	// As in CatalogJoin.
-	Boot          uint64 `protobuf:"varint,3,opt,name=boot,proto3" json:"boot,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IncarnationId uint32                 `protobuf:"varint,1,opt,name=incarnation_id,json=incarnationId,proto3" json:"incarnation_id,omitempty"`
+	Position      uint64                 `protobuf:"varint,2,opt,name=position,proto3" json:"position,omitempty"`
+	// See CatalogJoin.
+	BootId        uint64 `protobuf:"varint,3,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -894,9 +892,9 @@ func (*CatalogPosition) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *CatalogPosition) GetProcess() uint32 {
+func (x *CatalogPosition) GetIncarnationId() uint32 {
 	if x != nil {
-		return x.Process
+		return x.IncarnationId
 	}
 	return 0
 }
@@ -908,35 +906,36 @@ func (x *CatalogPosition) GetPosition() uint64 {
 	return 0
 }
 
-func (x *CatalogPosition) GetBoot() uint64 {
+func (x *CatalogPosition) GetBootId() uint64 {
 	if x != nil {
-		return x.Boot
+		return x.BootId
 	}
 	return 0
 }
 
-// CatalogRewind: all members are down, and one has lost its power. All logs end at the mark with this number.
-type CatalogRewind struct {
+// CatalogTruncate orders every member to truncate its log at a recovery point. It is proposed when all members are down
+// and at least one has lost power.
+type CatalogTruncate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mark          uint64                 `protobuf:"varint,1,opt,name=mark,proto3" json:"mark,omitempty"`
+	RecoveryPoint uint64                 `protobuf:"varint,1,opt,name=recovery_point,json=recoveryPoint,proto3" json:"recovery_point,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogRewind) Reset() {
-	*x = CatalogRewind{}
+func (x *CatalogTruncate) Reset() {
+	*x = CatalogTruncate{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogRewind) String() string {
+func (x *CatalogTruncate) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogRewind) ProtoMessage() {}
+func (*CatalogTruncate) ProtoMessage() {}
 
-func (x *CatalogRewind) ProtoReflect() protoreflect.Message {
+func (x *CatalogTruncate) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -948,43 +947,44 @@ func (x *CatalogRewind) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogRewind.ProtoReflect.Descriptor instead.
-func (*CatalogRewind) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogTruncate.ProtoReflect.Descriptor instead.
+func (*CatalogTruncate) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *CatalogRewind) GetMark() uint64 {
+func (x *CatalogTruncate) GetRecoveryPoint() uint64 {
 	if x != nil {
-		return x.Mark
+		return x.RecoveryPoint
 	}
 	return 0
 }
 
-type CatalogKept struct {
+// CatalogStoredShard identifies a version of a shard's data.
+type CatalogStoredShard struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	// The last epoch under which the shard had it.
+	// The last shard epoch under which the data was served.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Without an epoch: the move that brought it.
+	// If epoch is 0, the ID of the move that delivered the data.
 	Move          uint64 `protobuf:"varint,3,opt,name=move,proto3" json:"move,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogKept) Reset() {
-	*x = CatalogKept{}
+func (x *CatalogStoredShard) Reset() {
+	*x = CatalogStoredShard{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogKept) String() string {
+func (x *CatalogStoredShard) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogKept) ProtoMessage() {}
+func (*CatalogStoredShard) ProtoMessage() {}
 
-func (x *CatalogKept) ProtoReflect() protoreflect.Message {
+func (x *CatalogStoredShard) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -996,33 +996,33 @@ func (x *CatalogKept) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogKept.ProtoReflect.Descriptor instead.
-func (*CatalogKept) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogStoredShard.ProtoReflect.Descriptor instead.
+func (*CatalogStoredShard) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *CatalogKept) GetShard() uint32 {
+func (x *CatalogStoredShard) GetShard() uint32 {
 	if x != nil {
 		return x.Shard
 	}
 	return 0
 }
 
-func (x *CatalogKept) GetEpoch() uint64 {
+func (x *CatalogStoredShard) GetEpoch() uint64 {
 	if x != nil {
 		return x.Epoch
 	}
 	return 0
 }
 
-func (x *CatalogKept) GetMove() uint64 {
+func (x *CatalogStoredShard) GetMove() uint64 {
 	if x != nil {
 		return x.Move
 	}
 	return 0
 }
 
-// CatalogDown: a member's lease has run out.
+// CatalogDown declares a member down because its lease has expired.
 type CatalogDown struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Id          []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1030,8 +1030,8 @@ type CatalogDown struct {
 	Term        uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	At          int64                  `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
 	Keys        []*CatalogKeys         `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
-	// The epoch at which it came up, so that a late copy is told from a new entry.
-	Turned        uint64 `protobuf:"varint,6,opt,name=turned,proto3" json:"turned,omitempty"`
+	// The epoch at which the member came up. It distinguishes a delayed duplicate from a new entry.
+	LivenessEpoch uint64 `protobuf:"varint,6,opt,name=liveness_epoch,json=livenessEpoch,proto3" json:"liveness_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1101,22 +1101,22 @@ func (x *CatalogDown) GetKeys() []*CatalogKeys {
 	return nil
 }
 
-func (x *CatalogDown) GetTurned() uint64 {
+func (x *CatalogDown) GetLivenessEpoch() uint64 {
 	if x != nil {
-		return x.Turned
+		return x.LivenessEpoch
 	}
 	return 0
 }
 
-// CatalogUp: a member that was down is heard again.
+// CatalogUp declares a member up because its heartbeats have resumed.
 type CatalogUp struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Id          []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Incarnation uint64                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	Term        uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	At          int64                  `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
-	// The epoch at which it went down.
-	Turned        uint64 `protobuf:"varint,5,opt,name=turned,proto3" json:"turned,omitempty"`
+	// The epoch at which the member went down.
+	LivenessEpoch uint64 `protobuf:"varint,5,opt,name=liveness_epoch,json=livenessEpoch,proto3" json:"liveness_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1179,14 +1179,14 @@ func (x *CatalogUp) GetAt() int64 {
 	return 0
 }
 
-func (x *CatalogUp) GetTurned() uint64 {
+func (x *CatalogUp) GetLivenessEpoch() uint64 {
 	if x != nil {
-		return x.Turned
+		return x.LivenessEpoch
 	}
 	return 0
 }
 
-// CatalogLeaving: the member's shards are to move away, and then it leaves.
+// CatalogLeaving starts draining a member. The member leaves the cluster once its shards have moved away.
 type CatalogLeaving struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1239,7 +1239,7 @@ func (x *CatalogLeaving) GetAt() int64 {
 	return 0
 }
 
-// CatalogStay takes CatalogLeaving back.
+// CatalogStay cancels CatalogLeaving.
 type CatalogStay struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1292,7 +1292,7 @@ func (x *CatalogStay) GetAt() int64 {
 	return 0
 }
 
-// CatalogLeft ends the membership of one that is leaving and owns nothing.
+// CatalogLeft removes a member that has been drained.
 type CatalogLeft struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1337,32 +1337,31 @@ func (x *CatalogLeft) GetId() []byte {
 	return nil
 }
 
-// CatalogForget ends the membership of one that is down. Its shards open empty
-// elsewhere.
-type CatalogForget struct {
+// CatalogRemove removes a member that is down. Its shards reopen empty on other members.
+type CatalogRemove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	At            int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
 	Keys          []*CatalogKeys         `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
-	Owners        []*CatalogOwner        `protobuf:"bytes,4,rep,name=owners,proto3" json:"owners,omitempty"`
+	Primaries     []*CatalogPrimary      `protobuf:"bytes,4,rep,name=primaries,proto3" json:"primaries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogForget) Reset() {
-	*x = CatalogForget{}
+func (x *CatalogRemove) Reset() {
+	*x = CatalogRemove{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogForget) String() string {
+func (x *CatalogRemove) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogForget) ProtoMessage() {}
+func (*CatalogRemove) ProtoMessage() {}
 
-func (x *CatalogForget) ProtoReflect() protoreflect.Message {
+func (x *CatalogRemove) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1374,48 +1373,49 @@ func (x *CatalogForget) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogForget.ProtoReflect.Descriptor instead.
-func (*CatalogForget) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogRemove.ProtoReflect.Descriptor instead.
+func (*CatalogRemove) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *CatalogForget) GetId() []byte {
+func (x *CatalogRemove) GetId() []byte {
 	if x != nil {
 		return x.Id
 	}
 	return nil
 }
 
-func (x *CatalogForget) GetAt() int64 {
+func (x *CatalogRemove) GetAt() int64 {
 	if x != nil {
 		return x.At
 	}
 	return 0
 }
 
-func (x *CatalogForget) GetKeys() []*CatalogKeys {
+func (x *CatalogRemove) GetKeys() []*CatalogKeys {
 	if x != nil {
 		return x.Keys
 	}
 	return nil
 }
 
-func (x *CatalogForget) GetOwners() []*CatalogOwner {
+func (x *CatalogRemove) GetPrimaries() []*CatalogPrimary {
 	if x != nil {
-		return x.Owners
+		return x.Primaries
 	}
 	return nil
 }
 
+// CatalogMoveBegin starts moving a shard to another member.
 type CatalogMoveBegin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	// The shard's epoch that the proposer knows.
+	// The shard's epoch as the proposer last saw it.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The identity of the member that it moves to.
+	// The ID of the target member.
 	To []byte `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
-	// The reason, for people; 0: somebody has asked for it.
-	Why           uint32 `protobuf:"varint,50,opt,name=why,proto3" json:"why,omitempty"`
+	// Why the shard moves, for display only. It is 0 if an operator requested the move.
+	Reason        uint32 `protobuf:"varint,50,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1471,13 +1471,14 @@ func (x *CatalogMoveBegin) GetTo() []byte {
 	return nil
 }
 
-func (x *CatalogMoveBegin) GetWhy() uint32 {
+func (x *CatalogMoveBegin) GetReason() uint32 {
 	if x != nil {
-		return x.Why
+		return x.Reason
 	}
 	return 0
 }
 
+// CatalogMoveCommit makes the target of a move the shard's primary.
 type CatalogMoveCommit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -1530,6 +1531,7 @@ func (x *CatalogMoveCommit) GetMove() uint64 {
 	return 0
 }
 
+// CatalogMoveAbort cancels a move. The shard stays with its primary.
 type CatalogMoveAbort struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -1582,7 +1584,7 @@ func (x *CatalogMoveAbort) GetMove() uint64 {
 	return 0
 }
 
-// CatalogSettings are values of CONFIG for the whole cluster, taken together.
+// CatalogSettings changes cluster-wide settings atomically.
 type CatalogSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Settings      []*CatalogSetting      `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
@@ -1627,10 +1629,10 @@ func (x *CatalogSettings) GetSettings() []*CatalogSetting {
 	return nil
 }
 
-// CatalogSettingsSwap sets settings only if the cluster has others as the proposer knew them.
+// CatalogSettingsSwap changes settings only if the claimed settings still have the values that the proposer read.
 type CatalogSettingsSwap struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Their values are digests, as in CatalogJoin.
+	// The values are digests, as in CatalogJoin.
 	Claims        []*CatalogSetting `protobuf:"bytes,1,rep,name=claims,proto3" json:"claims,omitempty"`
 	Settings      []*CatalogSetting `protobuf:"bytes,2,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1813,13 +1815,13 @@ func (*CatalogScriptFlush) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
-// CatalogFunctionSwap replaces the libraries of functions, if they are still of this version.
+// CatalogFunctionSwap replaces all function libraries if they are still at the given version.
 type CatalogFunctionSwap struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// A random number, by which an entry that comes twice is known.
+	// A random number that identifies duplicates of this entry.
 	Id uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	// All libraries, by name. One without code stays as it is.
+	// All libraries, sorted by name. A library without code keeps its current code.
 	Libraries     []*CatalogLibrary `protobuf:"bytes,3,rep,name=libraries,proto3" json:"libraries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1876,11 +1878,12 @@ func (x *CatalogFunctionSwap) GetLibraries() []*CatalogLibrary {
 	return nil
 }
 
-// CatalogFunctions is the libraries of functions.
+// CatalogFunctions holds the cluster's function libraries.
 type CatalogFunctions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of swaps so far, and the ids of the last ones.
-	Version       uint64            `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// The number of swaps that have been applied.
+	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// The IDs of the most recent swaps.
 	Swaps         []uint64          `protobuf:"varint,2,rep,packed,name=swaps,proto3" json:"swaps,omitempty"`
 	Libraries     []*CatalogLibrary `protobuf:"bytes,3,rep,name=libraries,proto3" json:"libraries,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1942,7 +1945,7 @@ type CatalogLibrary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Code  []byte                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
-	// What the code registers, in its order. So a node knows the functions without running it.
+	// The functions in the order in which the code registers them, so that a node can list them without running it.
 	Functions     []*CatalogFunction `protobuf:"bytes,3,rep,name=functions,proto3" json:"functions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2000,13 +2003,13 @@ func (x *CatalogLibrary) GetFunctions() []*CatalogFunction {
 }
 
 type CatalogFunction struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Described     bool                   `protobuf:"varint,2,opt,name=described,proto3" json:"described,omitempty"`
-	Description   []byte                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
-	Flags         uint32                 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	HasDescription bool                   `protobuf:"varint,2,opt,name=has_description,json=hasDescription,proto3" json:"has_description,omitempty"`
+	Description    []byte                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	Flags          uint32                 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CatalogFunction) Reset() {
@@ -2046,9 +2049,9 @@ func (x *CatalogFunction) GetName() []byte {
 	return nil
 }
 
-func (x *CatalogFunction) GetDescribed() bool {
+func (x *CatalogFunction) GetHasDescription() bool {
 	if x != nil {
-		return x.Described
+		return x.HasDescription
 	}
 	return false
 }
@@ -2067,7 +2070,7 @@ func (x *CatalogFunction) GetFlags() uint32 {
 	return 0
 }
 
-// CatalogBalance stops moves that only make shares even, or lets them go on.
+// CatalogBalance pauses or resumes automatic rebalancing.
 type CatalogBalance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Paused        bool                   `protobuf:"varint,1,opt,name=paused,proto3" json:"paused,omitempty"`
@@ -2112,8 +2115,8 @@ func (x *CatalogBalance) GetPaused() bool {
 	return false
 }
 
-// CatalogProcess is a member's process.
-type CatalogProcess struct {
+// CatalogIncarnation identifies one run of a member's process.
+type CatalogIncarnation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Incarnation   uint64                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
@@ -2121,20 +2124,20 @@ type CatalogProcess struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogProcess) Reset() {
-	*x = CatalogProcess{}
+func (x *CatalogIncarnation) Reset() {
+	*x = CatalogIncarnation{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogProcess) String() string {
+func (x *CatalogIncarnation) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogProcess) ProtoMessage() {}
+func (*CatalogIncarnation) ProtoMessage() {}
 
-func (x *CatalogProcess) ProtoReflect() protoreflect.Message {
+func (x *CatalogIncarnation) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2146,52 +2149,53 @@ func (x *CatalogProcess) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogProcess.ProtoReflect.Descriptor instead.
-func (*CatalogProcess) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogIncarnation.ProtoReflect.Descriptor instead.
+func (*CatalogIncarnation) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
-func (x *CatalogProcess) GetId() []byte {
+func (x *CatalogIncarnation) GetId() []byte {
 	if x != nil {
 		return x.Id
 	}
 	return nil
 }
 
-func (x *CatalogProcess) GetIncarnation() uint64 {
+func (x *CatalogIncarnation) GetIncarnation() uint64 {
 	if x != nil {
 		return x.Incarnation
 	}
 	return 0
 }
 
-// CatalogCopyAdd: the copy has all of the owner's log, and what the owner calls safe from now on is there.
-type CatalogCopyAdd struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Owner *CatalogProcess        `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	Copy  *CatalogProcess        `protobuf:"bytes,2,opt,name=copy,proto3" json:"copy,omitempty"`
-	// The index of the entry that changed the owner's copies last, so that this one has no effect if it is late.
-	Copied uint64 `protobuf:"varint,3,opt,name=copied,proto3" json:"copied,omitempty"`
-	// The shards whose data the copy has, with their present epochs.
-	Shards        []*CatalogKept `protobuf:"bytes,4,rep,name=shards,proto3" json:"shards,omitempty"`
+// CatalogReplicaAdd adds a replica to a primary's in-sync set. The replica holds the primary's whole log, and the
+// primary commits nothing without it from now on.
+type CatalogReplicaAdd struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
+	Replica *CatalogIncarnation    `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
+	// The index of the entry that last changed the in-sync set. A delayed entry has no effect because this differs.
+	InSyncVersion uint64 `protobuf:"varint,3,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	// The shards that the replica holds, with their current epochs.
+	Shards        []*CatalogStoredShard `protobuf:"bytes,4,rep,name=shards,proto3" json:"shards,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogCopyAdd) Reset() {
-	*x = CatalogCopyAdd{}
+func (x *CatalogReplicaAdd) Reset() {
+	*x = CatalogReplicaAdd{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogCopyAdd) String() string {
+func (x *CatalogReplicaAdd) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogCopyAdd) ProtoMessage() {}
+func (*CatalogReplicaAdd) ProtoMessage() {}
 
-func (x *CatalogCopyAdd) ProtoReflect() protoreflect.Message {
+func (x *CatalogReplicaAdd) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2203,67 +2207,68 @@ func (x *CatalogCopyAdd) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogCopyAdd.ProtoReflect.Descriptor instead.
-func (*CatalogCopyAdd) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogReplicaAdd.ProtoReflect.Descriptor instead.
+func (*CatalogReplicaAdd) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{28}
 }
 
-func (x *CatalogCopyAdd) GetOwner() *CatalogProcess {
+func (x *CatalogReplicaAdd) GetPrimary() *CatalogIncarnation {
 	if x != nil {
-		return x.Owner
+		return x.Primary
 	}
 	return nil
 }
 
-func (x *CatalogCopyAdd) GetCopy() *CatalogProcess {
+func (x *CatalogReplicaAdd) GetReplica() *CatalogIncarnation {
 	if x != nil {
-		return x.Copy
+		return x.Replica
 	}
 	return nil
 }
 
-func (x *CatalogCopyAdd) GetCopied() uint64 {
+func (x *CatalogReplicaAdd) GetInSyncVersion() uint64 {
 	if x != nil {
-		return x.Copied
+		return x.InSyncVersion
 	}
 	return 0
 }
 
-func (x *CatalogCopyAdd) GetShards() []*CatalogKept {
+func (x *CatalogReplicaAdd) GetShards() []*CatalogStoredShard {
 	if x != nil {
 		return x.Shards
 	}
 	return nil
 }
 
-// CatalogCopyDrop: the copy may lack something from now on.
-type CatalogCopyDrop struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Owner  *CatalogProcess        `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	Copy   *CatalogProcess        `protobuf:"bytes,2,opt,name=copy,proto3" json:"copy,omitempty"`
-	Copied uint64                 `protobuf:"varint,3,opt,name=copied,proto3" json:"copied,omitempty"`
-	// The owner reaches no other member, which is for the leader to judge.
-	Alone bool `protobuf:"varint,4,opt,name=alone,proto3" json:"alone,omitempty"`
-	// The replica keeps the data that it has, so it is better than nothing if the primary's data is lost.
+// CatalogReplicaDrop removes a replica from a primary's in-sync set. The replica may miss writes from now on.
+type CatalogReplicaDrop struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
+	Replica *CatalogIncarnation    `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
+	// See CatalogReplicaAdd.
+	InSyncVersion uint64 `protobuf:"varint,3,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	// The primary cannot reach any other member. The leader then decides whether to fail it over instead.
+	Isolated bool `protobuf:"varint,4,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	// The replica keeps its data, so it can be promoted as a last resort if the primary's data is lost.
 	Retained      bool `protobuf:"varint,5,opt,name=retained,proto3" json:"retained,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogCopyDrop) Reset() {
-	*x = CatalogCopyDrop{}
+func (x *CatalogReplicaDrop) Reset() {
+	*x = CatalogReplicaDrop{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogCopyDrop) String() string {
+func (x *CatalogReplicaDrop) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogCopyDrop) ProtoMessage() {}
+func (*CatalogReplicaDrop) ProtoMessage() {}
 
-func (x *CatalogCopyDrop) ProtoReflect() protoreflect.Message {
+func (x *CatalogReplicaDrop) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2275,72 +2280,72 @@ func (x *CatalogCopyDrop) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogCopyDrop.ProtoReflect.Descriptor instead.
-func (*CatalogCopyDrop) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogReplicaDrop.ProtoReflect.Descriptor instead.
+func (*CatalogReplicaDrop) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{29}
 }
 
-func (x *CatalogCopyDrop) GetOwner() *CatalogProcess {
+func (x *CatalogReplicaDrop) GetPrimary() *CatalogIncarnation {
 	if x != nil {
-		return x.Owner
+		return x.Primary
 	}
 	return nil
 }
 
-func (x *CatalogCopyDrop) GetCopy() *CatalogProcess {
+func (x *CatalogReplicaDrop) GetReplica() *CatalogIncarnation {
 	if x != nil {
-		return x.Copy
+		return x.Replica
 	}
 	return nil
 }
 
-func (x *CatalogCopyDrop) GetCopied() uint64 {
+func (x *CatalogReplicaDrop) GetInSyncVersion() uint64 {
 	if x != nil {
-		return x.Copied
+		return x.InSyncVersion
 	}
 	return 0
 }
 
-func (x *CatalogCopyDrop) GetAlone() bool {
+func (x *CatalogReplicaDrop) GetIsolated() bool {
 	if x != nil {
-		return x.Alone
+		return x.Isolated
 	}
 	return false
 }
 
-func (x *CatalogCopyDrop) GetRetained() bool {
+func (x *CatalogReplicaDrop) GetRetained() bool {
 	if x != nil {
 		return x.Retained
 	}
 	return false
 }
 
-// CatalogCovered: all copies of the owner's log have the data of these shards, too.
-type CatalogCovered struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Owner *CatalogProcess        `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	// With their present epochs.
-	Shards []*CatalogKept `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
-	// The index of the entry that changed the owner's copies last: another one may lack the shards.
-	Copied        uint64 `protobuf:"varint,3,opt,name=copied,proto3" json:"copied,omitempty"`
+// CatalogMarkReplicated records that every in-sync replica of a primary now holds the given shards.
+type CatalogMarkReplicated struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
+	// The shards, with their current epochs.
+	Shards []*CatalogStoredShard `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`
+	// See CatalogReplicaAdd. A different in-sync set may lack the shards.
+	InSyncVersion uint64 `protobuf:"varint,3,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogCovered) Reset() {
-	*x = CatalogCovered{}
+func (x *CatalogMarkReplicated) Reset() {
+	*x = CatalogMarkReplicated{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogCovered) String() string {
+func (x *CatalogMarkReplicated) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogCovered) ProtoMessage() {}
+func (*CatalogMarkReplicated) ProtoMessage() {}
 
-func (x *CatalogCovered) ProtoReflect() protoreflect.Message {
+func (x *CatalogMarkReplicated) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2352,63 +2357,63 @@ func (x *CatalogCovered) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogCovered.ProtoReflect.Descriptor instead.
-func (*CatalogCovered) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogMarkReplicated.ProtoReflect.Descriptor instead.
+func (*CatalogMarkReplicated) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{30}
 }
 
-func (x *CatalogCovered) GetOwner() *CatalogProcess {
+func (x *CatalogMarkReplicated) GetPrimary() *CatalogIncarnation {
 	if x != nil {
-		return x.Owner
+		return x.Primary
 	}
 	return nil
 }
 
-func (x *CatalogCovered) GetShards() []*CatalogKept {
+func (x *CatalogMarkReplicated) GetShards() []*CatalogStoredShard {
 	if x != nil {
 		return x.Shards
 	}
 	return nil
 }
 
-func (x *CatalogCovered) GetCopied() uint64 {
+func (x *CatalogMarkReplicated) GetInSyncVersion() uint64 {
 	if x != nil {
-		return x.Copied
+		return x.InSyncVersion
 	}
 	return 0
 }
 
-// CatalogTakeOver gives the shards of a process that may serve no more to one that has a copy of its log.
-type CatalogTakeOver struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Dead  *CatalogProcess        `protobuf:"bytes,1,opt,name=dead,proto3" json:"dead,omitempty"`
-	Heir  *CatalogProcess        `protobuf:"bytes,2,opt,name=heir,proto3" json:"heir,omitempty"`
-	At    int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
-	Keys  []*CatalogKeys         `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
-	// The dead process has ended for certain: its member need not be down.
+// CatalogFailover promotes a replica of a primary that can no longer serve.
+type CatalogFailover struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Dead      *CatalogIncarnation    `protobuf:"bytes,1,opt,name=dead,proto3" json:"dead,omitempty"`
+	Candidate *CatalogIncarnation    `protobuf:"bytes,2,opt,name=candidate,proto3" json:"candidate,omitempty"`
+	At        int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
+	Keys      []*CatalogKeys         `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	// The dead incarnation is known to have stopped, so its member need not be declared down first.
 	Ended bool `protobuf:"varint,5,opt,name=ended,proto3" json:"ended,omitempty"`
-	// For how long nothing was heard of it, in milliseconds; 0: not known.
-	Silent int64 `protobuf:"varint,6,opt,name=silent,proto3" json:"silent,omitempty"`
-	// The heir may be a stale replica. Without this, an entry is refused if the heir has left the in-sync set meanwhile.
+	// How long the primary had been unresponsive. It is 0 if unknown.
+	UnresponsiveMillis int64 `protobuf:"varint,6,opt,name=unresponsive_millis,json=unresponsiveMillis,proto3" json:"unresponsive_millis,omitempty"`
+	// Allows a stale candidate. Otherwise the entry is rejected if the candidate has left the in-sync set.
 	Stale         bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogTakeOver) Reset() {
-	*x = CatalogTakeOver{}
+func (x *CatalogFailover) Reset() {
+	*x = CatalogFailover{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogTakeOver) String() string {
+func (x *CatalogFailover) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogTakeOver) ProtoMessage() {}
+func (*CatalogFailover) ProtoMessage() {}
 
-func (x *CatalogTakeOver) ProtoReflect() protoreflect.Message {
+func (x *CatalogFailover) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2420,83 +2425,84 @@ func (x *CatalogTakeOver) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogTakeOver.ProtoReflect.Descriptor instead.
-func (*CatalogTakeOver) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogFailover.ProtoReflect.Descriptor instead.
+func (*CatalogFailover) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{31}
 }
 
-func (x *CatalogTakeOver) GetDead() *CatalogProcess {
+func (x *CatalogFailover) GetDead() *CatalogIncarnation {
 	if x != nil {
 		return x.Dead
 	}
 	return nil
 }
 
-func (x *CatalogTakeOver) GetHeir() *CatalogProcess {
+func (x *CatalogFailover) GetCandidate() *CatalogIncarnation {
 	if x != nil {
-		return x.Heir
+		return x.Candidate
 	}
 	return nil
 }
 
-func (x *CatalogTakeOver) GetAt() int64 {
+func (x *CatalogFailover) GetAt() int64 {
 	if x != nil {
 		return x.At
 	}
 	return 0
 }
 
-func (x *CatalogTakeOver) GetKeys() []*CatalogKeys {
+func (x *CatalogFailover) GetKeys() []*CatalogKeys {
 	if x != nil {
 		return x.Keys
 	}
 	return nil
 }
 
-func (x *CatalogTakeOver) GetEnded() bool {
+func (x *CatalogFailover) GetEnded() bool {
 	if x != nil {
 		return x.Ended
 	}
 	return false
 }
 
-func (x *CatalogTakeOver) GetSilent() int64 {
+func (x *CatalogFailover) GetUnresponsiveMillis() int64 {
 	if x != nil {
-		return x.Silent
+		return x.UnresponsiveMillis
 	}
 	return 0
 }
 
-func (x *CatalogTakeOver) GetStale() bool {
+func (x *CatalogFailover) GetStale() bool {
 	if x != nil {
 		return x.Stale
 	}
 	return false
 }
 
-// CatalogRaise puts a cluster version in force. It lists the processes of all members, each of which supports it.
-type CatalogRaise struct {
+// CatalogRaiseVersion puts a cluster version in force. It lists the incarnations of all members, each of which supports
+// that version.
+type CatalogRaiseVersion struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ClusterVersion uint32                 `protobuf:"varint,1,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
-	Members        []*CatalogProcess      `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
+	Members        []*CatalogIncarnation  `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
-func (x *CatalogRaise) Reset() {
-	*x = CatalogRaise{}
+func (x *CatalogRaiseVersion) Reset() {
+	*x = CatalogRaiseVersion{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogRaise) String() string {
+func (x *CatalogRaiseVersion) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogRaise) ProtoMessage() {}
+func (*CatalogRaiseVersion) ProtoMessage() {}
 
-func (x *CatalogRaise) ProtoReflect() protoreflect.Message {
+func (x *CatalogRaiseVersion) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2508,51 +2514,51 @@ func (x *CatalogRaise) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogRaise.ProtoReflect.Descriptor instead.
-func (*CatalogRaise) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogRaiseVersion.ProtoReflect.Descriptor instead.
+func (*CatalogRaiseVersion) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
-func (x *CatalogRaise) GetClusterVersion() uint32 {
+func (x *CatalogRaiseVersion) GetClusterVersion() uint32 {
 	if x != nil {
 		return x.ClusterVersion
 	}
 	return 0
 }
 
-func (x *CatalogRaise) GetMembers() []*CatalogProcess {
+func (x *CatalogRaiseVersion) GetMembers() []*CatalogIncarnation {
 	if x != nil {
 		return x.Members
 	}
 	return nil
 }
 
-// CatalogRest: a member's process is about to end, and another one comes soon, with the same disk. Others wait for it, so
-// they need no copies in place of those that it has.
-type CatalogRest struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Process *CatalogProcess        `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`
-	At      int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
-	// Nobody waits for it any more.
-	Over          bool `protobuf:"varint,3,opt,name=over,proto3" json:"over,omitempty"`
+// CatalogGracefulRestart announces that a member is about to restart with the same disk. The other members wait for it
+// instead of replacing the replicas that it holds.
+type CatalogGracefulRestart struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation *CatalogIncarnation    `protobuf:"bytes,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	At          int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
+	// The cluster no longer waits for the member.
+	Expired       bool `protobuf:"varint,3,opt,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogRest) Reset() {
-	*x = CatalogRest{}
+func (x *CatalogGracefulRestart) Reset() {
+	*x = CatalogGracefulRestart{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogRest) String() string {
+func (x *CatalogGracefulRestart) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogRest) ProtoMessage() {}
+func (*CatalogGracefulRestart) ProtoMessage() {}
 
-func (x *CatalogRest) ProtoReflect() protoreflect.Message {
+func (x *CatalogGracefulRestart) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2564,62 +2570,61 @@ func (x *CatalogRest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogRest.ProtoReflect.Descriptor instead.
-func (*CatalogRest) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogGracefulRestart.ProtoReflect.Descriptor instead.
+func (*CatalogGracefulRestart) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
-func (x *CatalogRest) GetProcess() *CatalogProcess {
+func (x *CatalogGracefulRestart) GetIncarnation() *CatalogIncarnation {
 	if x != nil {
-		return x.Process
+		return x.Incarnation
 	}
 	return nil
 }
 
-func (x *CatalogRest) GetAt() int64 {
+func (x *CatalogGracefulRestart) GetAt() int64 {
 	if x != nil {
 		return x.At
 	}
 	return 0
 }
 
-func (x *CatalogRest) GetOver() bool {
+func (x *CatalogGracefulRestart) GetExpired() bool {
 	if x != nil {
-		return x.Over
+		return x.Expired
 	}
 	return false
 }
 
-// CatalogHandOver gives shards to a process that has a copy of their owner's log, with all of their data. Their owner has
-// stopped to serve them.
-type CatalogHandOver struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Owner *CatalogProcess        `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	To    *CatalogProcess        `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	// With their present epochs.
-	Shards []*CatalogKept `protobuf:"bytes,3,rep,name=shards,proto3" json:"shards,omitempty"`
-	// The owner is to have them back after its rest.
-	Lent bool `protobuf:"varint,4,opt,name=lent,proto3" json:"lent,omitempty"`
-	// The index of the entry that changed the owner's copies last, so that this one has no effect if it is late.
-	Copied        uint64 `protobuf:"varint,5,opt,name=copied,proto3" json:"copied,omitempty"`
+// CatalogSwitchover transfers shards to an in-sync replica. The primary has already stopped serving them.
+type CatalogSwitchover struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Primary *CatalogIncarnation    `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`
+	To      *CatalogIncarnation    `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	// The shards, with their current epochs.
+	Shards []*CatalogStoredShard `protobuf:"bytes,3,rep,name=shards,proto3" json:"shards,omitempty"`
+	// The old primary becomes the preferred primary, so the shards return to it after its graceful restart.
+	Temporary bool `protobuf:"varint,4,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	// See CatalogReplicaAdd.
+	InSyncVersion uint64 `protobuf:"varint,5,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogHandOver) Reset() {
-	*x = CatalogHandOver{}
+func (x *CatalogSwitchover) Reset() {
+	*x = CatalogSwitchover{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogHandOver) String() string {
+func (x *CatalogSwitchover) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogHandOver) ProtoMessage() {}
+func (*CatalogSwitchover) ProtoMessage() {}
 
-func (x *CatalogHandOver) ProtoReflect() protoreflect.Message {
+func (x *CatalogSwitchover) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2631,46 +2636,47 @@ func (x *CatalogHandOver) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogHandOver.ProtoReflect.Descriptor instead.
-func (*CatalogHandOver) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogSwitchover.ProtoReflect.Descriptor instead.
+func (*CatalogSwitchover) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
-func (x *CatalogHandOver) GetOwner() *CatalogProcess {
+func (x *CatalogSwitchover) GetPrimary() *CatalogIncarnation {
 	if x != nil {
-		return x.Owner
+		return x.Primary
 	}
 	return nil
 }
 
-func (x *CatalogHandOver) GetTo() *CatalogProcess {
+func (x *CatalogSwitchover) GetTo() *CatalogIncarnation {
 	if x != nil {
 		return x.To
 	}
 	return nil
 }
 
-func (x *CatalogHandOver) GetShards() []*CatalogKept {
+func (x *CatalogSwitchover) GetShards() []*CatalogStoredShard {
 	if x != nil {
 		return x.Shards
 	}
 	return nil
 }
 
-func (x *CatalogHandOver) GetLent() bool {
+func (x *CatalogSwitchover) GetTemporary() bool {
 	if x != nil {
-		return x.Lent
+		return x.Temporary
 	}
 	return false
 }
 
-func (x *CatalogHandOver) GetCopied() uint64 {
+func (x *CatalogSwitchover) GetInSyncVersion() uint64 {
 	if x != nil {
-		return x.Copied
+		return x.InSyncVersion
 	}
 	return 0
 }
 
+// CatalogKeys is the number of keys in a shard.
 type CatalogKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -2723,29 +2729,30 @@ func (x *CatalogKeys) GetKeys() int64 {
 	return 0
 }
 
-type CatalogOwner struct {
+// CatalogPrimary assigns a shard to a new primary.
+type CatalogPrimary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	// The identity of its new owner.
+	// The ID of the new primary.
 	To            []byte `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogOwner) Reset() {
-	*x = CatalogOwner{}
+func (x *CatalogPrimary) Reset() {
+	*x = CatalogPrimary{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogOwner) String() string {
+func (x *CatalogPrimary) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogOwner) ProtoMessage() {}
+func (*CatalogPrimary) ProtoMessage() {}
 
-func (x *CatalogOwner) ProtoReflect() protoreflect.Message {
+func (x *CatalogPrimary) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2757,25 +2764,26 @@ func (x *CatalogOwner) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogOwner.ProtoReflect.Descriptor instead.
-func (*CatalogOwner) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogPrimary.ProtoReflect.Descriptor instead.
+func (*CatalogPrimary) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
-func (x *CatalogOwner) GetShard() uint32 {
+func (x *CatalogPrimary) GetShard() uint32 {
 	if x != nil {
 		return x.Shard
 	}
 	return 0
 }
 
-func (x *CatalogOwner) GetTo() []byte {
+func (x *CatalogPrimary) GetTo() []byte {
 	if x != nil {
 		return x.To
 	}
 	return nil
 }
 
+// CatalogMember describes a member. See topology.Member for the meaning of most fields.
 type CatalogMember struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Id          []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2785,46 +2793,45 @@ type CatalogMember struct {
 	ClientPort  uint32                 `protobuf:"varint,5,opt,name=client_port,json=clientPort,proto3" json:"client_port,omitempty"`
 	GossipPort  uint32                 `protobuf:"varint,6,opt,name=gossip_port,json=gossipPort,proto3" json:"gossip_port,omitempty"`
 	ActorPort   uint32                 `protobuf:"varint,7,opt,name=actor_port,json=actorPort,proto3" json:"actor_port,omitempty"`
-	StreamPort  uint32                 `protobuf:"varint,8,opt,name=stream_port,json=streamPort,proto3" json:"stream_port,omitempty"`
+	PeerPort    uint32                 `protobuf:"varint,8,opt,name=peer_port,json=peerPort,proto3" json:"peer_port,omitempty"`
 	Incarnation uint64                 `protobuf:"varint,9,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// Its identity in the catalog's raft group: that of its log, so another one
-	// when it has lost its log.
+	// The member's ID in the Raft group. It belongs to the Raft log, so a member that loses its log gets a new one.
 	RaftId uint64 `protobuf:"varint,10,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
-	// The rest is the catalog's own, for snapshots.
+	// The catalog assigns number, leaving, down, since, past_incarnations and liveness_epoch. They appear in snapshots.
 	Number  uint32 `protobuf:"varint,11,opt,name=number,proto3" json:"number,omitempty"`
 	Leaving bool   `protobuf:"varint,12,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	Down    bool   `protobuf:"varint,13,opt,name=down,proto3" json:"down,omitempty"`
 	Since   int64  `protobuf:"varint,14,opt,name=since,proto3" json:"since,omitempty"`
-	// Earlier incarnations, the latest last.
-	Past   []uint64 `protobuf:"varint,15,rep,packed,name=past,proto3" json:"past,omitempty"`
-	Turned uint64   `protobuf:"varint,16,opt,name=turned,proto3" json:"turned,omitempty"`
-	// Where it is a node of a Redis Cluster; 0 of members that knew no such port.
-	SlotsPort uint32            `protobuf:"varint,17,opt,name=slots_port,json=slotsPort,proto3" json:"slots_port,omitempty"`
-	Announced *CatalogAnnounced `protobuf:"bytes,55,opt,name=announced,proto3" json:"announced,omitempty"`
-	// The port of its console, or 0 if it has none.
+	// Earlier incarnations, oldest first.
+	PastIncarnations []uint64 `protobuf:"varint,15,rep,packed,name=past_incarnations,json=pastIncarnations,proto3" json:"past_incarnations,omitempty"`
+	LivenessEpoch    uint64   `protobuf:"varint,16,opt,name=liveness_epoch,json=livenessEpoch,proto3" json:"liveness_epoch,omitempty"`
+	// The port for cluster-mode clients, or 0 if the member has none.
+	ClusterModePort uint32            `protobuf:"varint,17,opt,name=cluster_mode_port,json=clusterModePort,proto3" json:"cluster_mode_port,omitempty"`
+	Announced       *CatalogAnnounced `protobuf:"bytes,55,opt,name=announced,proto3" json:"announced,omitempty"`
+	// The port of the console, or 0 if the member has none.
 	ConsolePort uint32 `protobuf:"varint,26,opt,name=console_port,json=consolePort,proto3" json:"console_port,omitempty"`
-	// The catalog's number for its process.
-	Process uint32 `protobuf:"varint,18,opt,name=process,proto3" json:"process,omitempty"`
-	// The numbers of the commands that it knows, a bit each.
+	// The short ID that the catalog assigned to the incarnation.
+	IncarnationId uint32 `protobuf:"varint,18,opt,name=incarnation_id,json=incarnationId,proto3" json:"incarnation_id,omitempty"`
+	// A bitmap of the command numbers that the member supports.
 	Commands []byte `protobuf:"bytes,19,opt,name=commands,proto3" json:"commands,omitempty"`
-	// The folder with the data of its shards; 0: there is none.
-	Disk uint64 `protobuf:"varint,20,opt,name=disk,proto3" json:"disk,omitempty"`
-	// The range of cluster versions that the process supports. Set in bootstrap and join entries, not in snapshots.
+	// Identifies the member's data directory. It is 0 if there is none.
+	DiskId uint64 `protobuf:"varint,20,opt,name=disk_id,json=diskId,proto3" json:"disk_id,omitempty"`
+	// The range of cluster versions that the member supports. It is set in bootstrap and join entries, not in snapshots.
 	MinClusterVersion uint32 `protobuf:"varint,56,opt,name=min_cluster_version,json=minClusterVersion,proto3" json:"min_cluster_version,omitempty"`
 	MaxClusterVersion uint32 `protobuf:"varint,21,opt,name=max_cluster_version,json=maxClusterVersion,proto3" json:"max_cluster_version,omitempty"`
-	// Processes that have all of its log, and the index of the entry that changed them last.
-	Copies []*CatalogCopy `protobuf:"bytes,22,rep,name=copies,proto3" json:"copies,omitempty"`
-	Copied uint64         `protobuf:"varint,23,opt,name=copied,proto3" json:"copied,omitempty"`
-	// Replicas that have left the in-sync set and still have data, the most recent first.
-	Stale []*CatalogCopy `protobuf:"bytes,27,rep,name=stale,proto3" json:"stale,omitempty"`
-	// See CatalogRest.
-	Resting bool `protobuf:"varint,24,opt,name=resting,proto3" json:"resting,omitempty"`
-	// It votes, and never has shards or copies.
+	// The in-sync replica set, and the index of the entry that last changed it.
+	InSync        []*CatalogReplica `protobuf:"bytes,22,rep,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	InSyncVersion uint64            `protobuf:"varint,23,opt,name=in_sync_version,json=inSyncVersion,proto3" json:"in_sync_version,omitempty"`
+	// Replicas that have left the in-sync set and still hold data, most recent first.
+	Stale []*CatalogReplica `protobuf:"bytes,27,rep,name=stale,proto3" json:"stale,omitempty"`
+	// See CatalogGracefulRestart.
+	Restarting bool `protobuf:"varint,24,opt,name=restarting,proto3" json:"restarting,omitempty"`
+	// A witness votes in the catalog but holds no data.
 	Witness bool `protobuf:"varint,25,opt,name=witness,proto3" json:"witness,omitempty"`
-	// The member whose disk has a copy of its log, from a process that has ended.
-	StoredAt uint32 `protobuf:"varint,40,opt,name=stored_at,json=storedAt,proto3" json:"stored_at,omitempty"`
-	// Where the log of its process ends, see CatalogRewind; 0: it is not cut off.
-	Rewind        uint64 `protobuf:"varint,41,opt,name=rewind,proto3" json:"rewind,omitempty"`
+	// The member whose disk holds a replica of the log of this member's previous incarnation.
+	DiskReplica uint32 `protobuf:"varint,40,opt,name=disk_replica,json=diskReplica,proto3" json:"disk_replica,omitempty"`
+	// The position at which the member must truncate its log, or 0. See CatalogTruncate.
+	TruncateAt    uint64 `protobuf:"varint,41,opt,name=truncate_at,json=truncateAt,proto3" json:"truncate_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2908,9 +2915,9 @@ func (x *CatalogMember) GetActorPort() uint32 {
 	return 0
 }
 
-func (x *CatalogMember) GetStreamPort() uint32 {
+func (x *CatalogMember) GetPeerPort() uint32 {
 	if x != nil {
-		return x.StreamPort
+		return x.PeerPort
 	}
 	return 0
 }
@@ -2957,23 +2964,23 @@ func (x *CatalogMember) GetSince() int64 {
 	return 0
 }
 
-func (x *CatalogMember) GetPast() []uint64 {
+func (x *CatalogMember) GetPastIncarnations() []uint64 {
 	if x != nil {
-		return x.Past
+		return x.PastIncarnations
 	}
 	return nil
 }
 
-func (x *CatalogMember) GetTurned() uint64 {
+func (x *CatalogMember) GetLivenessEpoch() uint64 {
 	if x != nil {
-		return x.Turned
+		return x.LivenessEpoch
 	}
 	return 0
 }
 
-func (x *CatalogMember) GetSlotsPort() uint32 {
+func (x *CatalogMember) GetClusterModePort() uint32 {
 	if x != nil {
-		return x.SlotsPort
+		return x.ClusterModePort
 	}
 	return 0
 }
@@ -2992,9 +2999,9 @@ func (x *CatalogMember) GetConsolePort() uint32 {
 	return 0
 }
 
-func (x *CatalogMember) GetProcess() uint32 {
+func (x *CatalogMember) GetIncarnationId() uint32 {
 	if x != nil {
-		return x.Process
+		return x.IncarnationId
 	}
 	return 0
 }
@@ -3006,9 +3013,9 @@ func (x *CatalogMember) GetCommands() []byte {
 	return nil
 }
 
-func (x *CatalogMember) GetDisk() uint64 {
+func (x *CatalogMember) GetDiskId() uint64 {
 	if x != nil {
-		return x.Disk
+		return x.DiskId
 	}
 	return 0
 }
@@ -3027,30 +3034,30 @@ func (x *CatalogMember) GetMaxClusterVersion() uint32 {
 	return 0
 }
 
-func (x *CatalogMember) GetCopies() []*CatalogCopy {
+func (x *CatalogMember) GetInSync() []*CatalogReplica {
 	if x != nil {
-		return x.Copies
+		return x.InSync
 	}
 	return nil
 }
 
-func (x *CatalogMember) GetCopied() uint64 {
+func (x *CatalogMember) GetInSyncVersion() uint64 {
 	if x != nil {
-		return x.Copied
+		return x.InSyncVersion
 	}
 	return 0
 }
 
-func (x *CatalogMember) GetStale() []*CatalogCopy {
+func (x *CatalogMember) GetStale() []*CatalogReplica {
 	if x != nil {
 		return x.Stale
 	}
 	return nil
 }
 
-func (x *CatalogMember) GetResting() bool {
+func (x *CatalogMember) GetRestarting() bool {
 	if x != nil {
-		return x.Resting
+		return x.Restarting
 	}
 	return false
 }
@@ -3062,30 +3069,30 @@ func (x *CatalogMember) GetWitness() bool {
 	return false
 }
 
-func (x *CatalogMember) GetStoredAt() uint32 {
+func (x *CatalogMember) GetDiskReplica() uint32 {
 	if x != nil {
-		return x.StoredAt
+		return x.DiskReplica
 	}
 	return 0
 }
 
-func (x *CatalogMember) GetRewind() uint64 {
+func (x *CatalogMember) GetTruncateAt() uint64 {
 	if x != nil {
-		return x.Rewind
+		return x.TruncateAt
 	}
 	return 0
 }
 
-// CatalogAnnounced is what clients are told in place of a member's own address and ports.
+// CatalogAnnounced holds the address and ports that clients are given instead of the member's own.
 type CatalogAnnounced struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ip            []byte                 `protobuf:"bytes,1,opt,name=ip,proto3" json:"ip,omitempty"`
-	Hostname      []byte                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
-	ClientPort    uint32                 `protobuf:"varint,3,opt,name=client_port,json=clientPort,proto3" json:"client_port,omitempty"`
-	SlotsPort     uint32                 `protobuf:"varint,4,opt,name=slots_port,json=slotsPort,proto3" json:"slots_port,omitempty"`
-	TlsPort       uint32                 `protobuf:"varint,5,opt,name=tls_port,json=tlsPort,proto3" json:"tls_port,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Ip              []byte                 `protobuf:"bytes,1,opt,name=ip,proto3" json:"ip,omitempty"`
+	Hostname        []byte                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	ClientPort      uint32                 `protobuf:"varint,3,opt,name=client_port,json=clientPort,proto3" json:"client_port,omitempty"`
+	ClusterModePort uint32                 `protobuf:"varint,4,opt,name=cluster_mode_port,json=clusterModePort,proto3" json:"cluster_mode_port,omitempty"`
+	TlsPort         uint32                 `protobuf:"varint,5,opt,name=tls_port,json=tlsPort,proto3" json:"tls_port,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CatalogAnnounced) Reset() {
@@ -3139,9 +3146,9 @@ func (x *CatalogAnnounced) GetClientPort() uint32 {
 	return 0
 }
 
-func (x *CatalogAnnounced) GetSlotsPort() uint32 {
+func (x *CatalogAnnounced) GetClusterModePort() uint32 {
 	if x != nil {
-		return x.SlotsPort
+		return x.ClusterModePort
 	}
 	return 0
 }
@@ -3153,28 +3160,29 @@ func (x *CatalogAnnounced) GetTlsPort() uint32 {
 	return 0
 }
 
-type CatalogCopy struct {
+// CatalogReplica identifies the member and the incarnation that hold a replica.
+type CatalogReplica struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Member        uint32                 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
-	Process       uint32                 `protobuf:"varint,2,opt,name=process,proto3" json:"process,omitempty"`
+	IncarnationId uint32                 `protobuf:"varint,2,opt,name=incarnation_id,json=incarnationId,proto3" json:"incarnation_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogCopy) Reset() {
-	*x = CatalogCopy{}
+func (x *CatalogReplica) Reset() {
+	*x = CatalogReplica{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogCopy) String() string {
+func (x *CatalogReplica) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogCopy) ProtoMessage() {}
+func (*CatalogReplica) ProtoMessage() {}
 
-func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
+func (x *CatalogReplica) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3186,48 +3194,50 @@ func (x *CatalogCopy) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogCopy.ProtoReflect.Descriptor instead.
-func (*CatalogCopy) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogReplica.ProtoReflect.Descriptor instead.
+func (*CatalogReplica) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
-func (x *CatalogCopy) GetMember() uint32 {
+func (x *CatalogReplica) GetMember() uint32 {
 	if x != nil {
 		return x.Member
 	}
 	return 0
 }
 
-func (x *CatalogCopy) GetProcess() uint32 {
+func (x *CatalogReplica) GetIncarnationId() uint32 {
 	if x != nil {
-		return x.Process
+		return x.IncarnationId
 	}
 	return 0
 }
 
+// CatalogShard is the assignment of one shard. See topology.Assignment.
 type CatalogShard struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Owner    uint32                 `protobuf:"varint,1,opt,name=owner,proto3" json:"owner,omitempty"`
-	Epoch    uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	To       uint32                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
-	Move     uint64                 `protobuf:"varint,4,opt,name=move,proto3" json:"move,omitempty"`
-	Keys     int64                  `protobuf:"varint,5,opt,name=keys,proto3" json:"keys,omitempty"`
-	LostAt   int64                  `protobuf:"varint,6,opt,name=lost_at,json=lostAt,proto3" json:"lost_at,omitempty"`
-	LostKeys int64                  `protobuf:"varint,7,opt,name=lost_keys,json=lostKeys,proto3" json:"lost_keys,omitempty"`
-	// The epoch at which its owner got it, and the move that brought it then.
-	Since   uint64 `protobuf:"varint,8,opt,name=since,proto3" json:"since,omitempty"`
-	Brought uint64 `protobuf:"varint,9,opt,name=brought,proto3" json:"brought,omitempty"`
-	// The process from whose log its owner has the data, and whether copies of the owner's log lack it.
-	Taken uint32 `protobuf:"varint,10,opt,name=taken,proto3" json:"taken,omitempty"`
-	Bare  bool   `protobuf:"varint,11,opt,name=bare,proto3" json:"bare,omitempty"`
-	// The member that is to have it back after its rest.
-	Home uint32 `protobuf:"varint,12,opt,name=home,proto3" json:"home,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Primary    uint32                 `protobuf:"varint,1,opt,name=primary,proto3" json:"primary,omitempty"`
+	Epoch      uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	MoveTarget uint32                 `protobuf:"varint,3,opt,name=move_target,json=moveTarget,proto3" json:"move_target,omitempty"`
+	Move       uint64                 `protobuf:"varint,4,opt,name=move,proto3" json:"move,omitempty"`
+	Keys       int64                  `protobuf:"varint,5,opt,name=keys,proto3" json:"keys,omitempty"`
+	LostAt     int64                  `protobuf:"varint,6,opt,name=lost_at,json=lostAt,proto3" json:"lost_at,omitempty"`
+	LostKeys   int64                  `protobuf:"varint,7,opt,name=lost_keys,json=lostKeys,proto3" json:"lost_keys,omitempty"`
+	// The epoch at which the primary received the shard, and the move that delivered it.
+	Since      uint64 `protobuf:"varint,8,opt,name=since,proto3" json:"since,omitempty"`
+	SourceMove uint64 `protobuf:"varint,9,opt,name=source_move,json=sourceMove,proto3" json:"source_move,omitempty"`
+	// The previous primary's incarnation ID if the shard arrived by failover or switchover, and 0 otherwise.
+	PromotedFrom uint32 `protobuf:"varint,10,opt,name=promoted_from,json=promotedFrom,proto3" json:"promoted_from,omitempty"`
+	// The primary's in-sync replicas do not all hold the shard yet.
+	UnderReplicated bool `protobuf:"varint,11,opt,name=under_replicated,json=underReplicated,proto3" json:"under_replicated,omitempty"`
+	// The member to which the shard returns after a graceful restart.
+	PreferredPrimary uint32 `protobuf:"varint,12,opt,name=preferred_primary,json=preferredPrimary,proto3" json:"preferred_primary,omitempty"`
 	// The epoch in which a stale replica was last promoted.
 	StaleEpoch uint64 `protobuf:"varint,13,opt,name=stale_epoch,json=staleEpoch,proto3" json:"stale_epoch,omitempty"`
-	// Of a bare shard: the processes whose copies have it all the same.
-	Holders []uint32 `protobuf:"varint,40,rep,packed,name=holders,proto3" json:"holders,omitempty"`
-	// The reason of its last move.
-	Why           uint32 `protobuf:"varint,50,opt,name=why,proto3" json:"why,omitempty"`
+	// The incarnation IDs of the replicas that do hold an under-replicated shard.
+	SurvivingReplicas []uint32 `protobuf:"varint,40,rep,packed,name=surviving_replicas,json=survivingReplicas,proto3" json:"surviving_replicas,omitempty"`
+	// The reason for the shard's last move.
+	MoveReason    uint32 `protobuf:"varint,50,opt,name=move_reason,json=moveReason,proto3" json:"move_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3262,9 +3272,9 @@ func (*CatalogShard) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
-func (x *CatalogShard) GetOwner() uint32 {
+func (x *CatalogShard) GetPrimary() uint32 {
 	if x != nil {
-		return x.Owner
+		return x.Primary
 	}
 	return 0
 }
@@ -3276,9 +3286,9 @@ func (x *CatalogShard) GetEpoch() uint64 {
 	return 0
 }
 
-func (x *CatalogShard) GetTo() uint32 {
+func (x *CatalogShard) GetMoveTarget() uint32 {
 	if x != nil {
-		return x.To
+		return x.MoveTarget
 	}
 	return 0
 }
@@ -3318,30 +3328,30 @@ func (x *CatalogShard) GetSince() uint64 {
 	return 0
 }
 
-func (x *CatalogShard) GetBrought() uint64 {
+func (x *CatalogShard) GetSourceMove() uint64 {
 	if x != nil {
-		return x.Brought
+		return x.SourceMove
 	}
 	return 0
 }
 
-func (x *CatalogShard) GetTaken() uint32 {
+func (x *CatalogShard) GetPromotedFrom() uint32 {
 	if x != nil {
-		return x.Taken
+		return x.PromotedFrom
 	}
 	return 0
 }
 
-func (x *CatalogShard) GetBare() bool {
+func (x *CatalogShard) GetUnderReplicated() bool {
 	if x != nil {
-		return x.Bare
+		return x.UnderReplicated
 	}
 	return false
 }
 
-func (x *CatalogShard) GetHome() uint32 {
+func (x *CatalogShard) GetPreferredPrimary() uint32 {
 	if x != nil {
-		return x.Home
+		return x.PreferredPrimary
 	}
 	return 0
 }
@@ -3353,21 +3363,21 @@ func (x *CatalogShard) GetStaleEpoch() uint64 {
 	return 0
 }
 
-func (x *CatalogShard) GetHolders() []uint32 {
+func (x *CatalogShard) GetSurvivingReplicas() []uint32 {
 	if x != nil {
-		return x.Holders
+		return x.SurvivingReplicas
 	}
 	return nil
 }
 
-func (x *CatalogShard) GetWhy() uint32 {
+func (x *CatalogShard) GetMoveReason() uint32 {
 	if x != nil {
-		return x.Why
+		return x.MoveReason
 	}
 	return 0
 }
 
-// CatalogSnapshot is the whole state. Everything repeated is sorted.
+// CatalogSnapshot is the complete state of the catalog. Repeated fields have a deterministic order.
 type CatalogSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Applied       uint64                 `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"`
@@ -3384,20 +3394,20 @@ type CatalogSnapshot struct {
 	ScriptsEpoch  uint64                 `protobuf:"varint,11,opt,name=scripts_epoch,json=scriptsEpoch,proto3" json:"scripts_epoch,omitempty"`
 	Paused        bool                   `protobuf:"varint,12,opt,name=paused,proto3" json:"paused,omitempty"`
 	FlushEpoch    uint64                 `protobuf:"varint,13,opt,name=flush_epoch,json=flushEpoch,proto3" json:"flush_epoch,omitempty"`
-	// The identity with which the cluster was founded, and how often it was recovered
-	// since, each time under another one. Empty and 0: never.
+	// The ID with which the cluster was bootstrapped, and the number of recoveries since then, each of which assigns a
+	// new ID. Both are empty if the cluster has never been recovered.
 	Origin     []byte `protobuf:"bytes,14,opt,name=origin,proto3" json:"origin,omitempty"`
 	Recoveries uint32 `protobuf:"varint,15,opt,name=recoveries,proto3" json:"recoveries,omitempty"`
-	// The last number that was given to a process.
-	Process uint32 `protobuf:"varint,16,opt,name=process,proto3" json:"process,omitempty"`
-	// Processes that have ended, and whose data their members still have, in the order of their ends.
-	Former []*CatalogFormer `protobuf:"bytes,17,rep,name=former,proto3" json:"former,omitempty"`
+	// The last incarnation ID that was assigned.
+	LastIncarnationId uint32 `protobuf:"varint,16,opt,name=last_incarnation_id,json=lastIncarnationId,proto3" json:"last_incarnation_id,omitempty"`
+	// Incarnations that have stopped and whose data still exists, in the order in which they stopped.
+	PreviousIncarnations []*CatalogPreviousIncarnation `protobuf:"bytes,17,rep,name=previous_incarnations,json=previousIncarnations,proto3" json:"previous_incarnations,omitempty"`
 	// The cluster version in force.
 	ClusterVersion uint32 `protobuf:"varint,18,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
-	// The last takeovers, the latest last.
-	Takeovers []*CatalogTakeover `protobuf:"bytes,19,rep,name=takeovers,proto3" json:"takeovers,omitempty"`
-	Mark      *CatalogMark       `protobuf:"bytes,40,opt,name=mark,proto3" json:"mark,omitempty"`
-	// The unacknowledged losses of data, oldest first, and the ID of the latest loss.
+	// The most recent failovers, oldest first.
+	Failovers     []*CatalogFailoverEvent `protobuf:"bytes,19,rep,name=failovers,proto3" json:"failovers,omitempty"`
+	RecoveryPoint *CatalogRecoveryPoint   `protobuf:"bytes,40,opt,name=recovery_point,json=recoveryPoint,proto3" json:"recovery_point,omitempty"`
+	// The unacknowledged data losses, oldest first, and the ID of the latest loss.
 	Losses        []*CatalogLoss `protobuf:"bytes,20,rep,name=losses,proto3" json:"losses,omitempty"`
 	LastLoss      uint64         `protobuf:"varint,21,opt,name=last_loss,json=lastLoss,proto3" json:"last_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3546,16 +3556,16 @@ func (x *CatalogSnapshot) GetRecoveries() uint32 {
 	return 0
 }
 
-func (x *CatalogSnapshot) GetProcess() uint32 {
+func (x *CatalogSnapshot) GetLastIncarnationId() uint32 {
 	if x != nil {
-		return x.Process
+		return x.LastIncarnationId
 	}
 	return 0
 }
 
-func (x *CatalogSnapshot) GetFormer() []*CatalogFormer {
+func (x *CatalogSnapshot) GetPreviousIncarnations() []*CatalogPreviousIncarnation {
 	if x != nil {
-		return x.Former
+		return x.PreviousIncarnations
 	}
 	return nil
 }
@@ -3567,16 +3577,16 @@ func (x *CatalogSnapshot) GetClusterVersion() uint32 {
 	return 0
 }
 
-func (x *CatalogSnapshot) GetTakeovers() []*CatalogTakeover {
+func (x *CatalogSnapshot) GetFailovers() []*CatalogFailoverEvent {
 	if x != nil {
-		return x.Takeovers
+		return x.Failovers
 	}
 	return nil
 }
 
-func (x *CatalogSnapshot) GetMark() *CatalogMark {
+func (x *CatalogSnapshot) GetRecoveryPoint() *CatalogRecoveryPoint {
 	if x != nil {
-		return x.Mark
+		return x.RecoveryPoint
 	}
 	return nil
 }
@@ -3595,7 +3605,7 @@ func (x *CatalogSnapshot) GetLastLoss() uint64 {
 	return 0
 }
 
-// CatalogLoss is a directory.Loss.
+// CatalogLoss is the encoding of a topology.Loss.
 type CatalogLoss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -3680,7 +3690,7 @@ func (x *CatalogLoss) GetKeys() int64 {
 	return 0
 }
 
-// CatalogAcknowledgeLoss removes the losses of data up to and including an ID.
+// CatalogAcknowledgeLoss clears the data losses up to and including an ID.
 type CatalogAcknowledgeLoss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Through       uint64                 `protobuf:"varint,1,opt,name=through,proto3" json:"through,omitempty"`
@@ -3725,32 +3735,32 @@ func (x *CatalogAcknowledgeLoss) GetThrough() uint64 {
 	return 0
 }
 
-// CatalogTakeover is a takeover as people are told of it.
-type CatalogTakeover struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          uint32                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            uint32                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
-	At            int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
-	Silent        int64                  `protobuf:"varint,4,opt,name=silent,proto3" json:"silent,omitempty"`
-	Shards        uint32                 `protobuf:"varint,5,opt,name=shards,proto3" json:"shards,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+// CatalogFailoverEvent records a completed failover for display.
+type CatalogFailoverEvent struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	From               uint32                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	To                 uint32                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	At                 int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
+	UnresponsiveMillis int64                  `protobuf:"varint,4,opt,name=unresponsive_millis,json=unresponsiveMillis,proto3" json:"unresponsive_millis,omitempty"`
+	Shards             uint32                 `protobuf:"varint,5,opt,name=shards,proto3" json:"shards,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
-func (x *CatalogTakeover) Reset() {
-	*x = CatalogTakeover{}
+func (x *CatalogFailoverEvent) Reset() {
+	*x = CatalogFailoverEvent{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogTakeover) String() string {
+func (x *CatalogFailoverEvent) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogTakeover) ProtoMessage() {}
+func (*CatalogFailoverEvent) ProtoMessage() {}
 
-func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
+func (x *CatalogFailoverEvent) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3762,75 +3772,76 @@ func (x *CatalogTakeover) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogTakeover.ProtoReflect.Descriptor instead.
-func (*CatalogTakeover) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogFailoverEvent.ProtoReflect.Descriptor instead.
+func (*CatalogFailoverEvent) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
-func (x *CatalogTakeover) GetFrom() uint32 {
+func (x *CatalogFailoverEvent) GetFrom() uint32 {
 	if x != nil {
 		return x.From
 	}
 	return 0
 }
 
-func (x *CatalogTakeover) GetTo() uint32 {
+func (x *CatalogFailoverEvent) GetTo() uint32 {
 	if x != nil {
 		return x.To
 	}
 	return 0
 }
 
-func (x *CatalogTakeover) GetAt() int64 {
+func (x *CatalogFailoverEvent) GetAt() int64 {
 	if x != nil {
 		return x.At
 	}
 	return 0
 }
 
-func (x *CatalogTakeover) GetSilent() int64 {
+func (x *CatalogFailoverEvent) GetUnresponsiveMillis() int64 {
 	if x != nil {
-		return x.Silent
+		return x.UnresponsiveMillis
 	}
 	return 0
 }
 
-func (x *CatalogTakeover) GetShards() uint32 {
+func (x *CatalogFailoverEvent) GetShards() uint32 {
 	if x != nil {
 		return x.Shards
 	}
 	return 0
 }
 
-// CatalogFormer is a process of a member that has ended.
-type CatalogFormer struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Process uint32                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`
-	Member  uint32                 `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`
-	// The process that was taken over with it, under whose number it is answered for; 0: none.
-	As uint32 `protobuf:"varint,3,opt,name=as,proto3" json:"as,omitempty"`
-	// The process in whose log its promises were taken over; 0: the member has them from its disk.
-	Log uint32 `protobuf:"varint,4,opt,name=log,proto3" json:"log,omitempty"`
-	// As in CatalogMember.
-	Rewind        uint64 `protobuf:"varint,40,opt,name=rewind,proto3" json:"rewind,omitempty"`
+// CatalogPreviousIncarnation is an incarnation that has stopped.
+type CatalogPreviousIncarnation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IncarnationId uint32                 `protobuf:"varint,1,opt,name=incarnation_id,json=incarnationId,proto3" json:"incarnation_id,omitempty"`
+	Member        uint32                 `protobuf:"varint,2,opt,name=member,proto3" json:"member,omitempty"`
+	// The incarnation that was failed over together with this one, and under whose ID its transactions are resolved. It
+	// is 0 if there is none.
+	ResolvedAs uint32 `protobuf:"varint,3,opt,name=resolved_as,json=resolvedAs,proto3" json:"resolved_as,omitempty"`
+	// The incarnation from whose log the prepared transactions were recovered, or 0 if they came from the member's disk.
+	SourceLog uint32 `protobuf:"varint,4,opt,name=source_log,json=sourceLog,proto3" json:"source_log,omitempty"`
+	// See CatalogMember.
+	TruncateAt    uint64 `protobuf:"varint,40,opt,name=truncate_at,json=truncateAt,proto3" json:"truncate_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *CatalogFormer) Reset() {
-	*x = CatalogFormer{}
+func (x *CatalogPreviousIncarnation) Reset() {
+	*x = CatalogPreviousIncarnation{}
 	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *CatalogFormer) String() string {
+func (x *CatalogPreviousIncarnation) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*CatalogFormer) ProtoMessage() {}
+func (*CatalogPreviousIncarnation) ProtoMessage() {}
 
-func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
+func (x *CatalogPreviousIncarnation) ProtoReflect() protoreflect.Message {
 	mi := &file_troupe_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3842,42 +3853,42 @@ func (x *CatalogFormer) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use CatalogFormer.ProtoReflect.Descriptor instead.
-func (*CatalogFormer) Descriptor() ([]byte, []int) {
+// Deprecated: Use CatalogPreviousIncarnation.ProtoReflect.Descriptor instead.
+func (*CatalogPreviousIncarnation) Descriptor() ([]byte, []int) {
 	return file_troupe_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
-func (x *CatalogFormer) GetProcess() uint32 {
+func (x *CatalogPreviousIncarnation) GetIncarnationId() uint32 {
 	if x != nil {
-		return x.Process
+		return x.IncarnationId
 	}
 	return 0
 }
 
-func (x *CatalogFormer) GetMember() uint32 {
+func (x *CatalogPreviousIncarnation) GetMember() uint32 {
 	if x != nil {
 		return x.Member
 	}
 	return 0
 }
 
-func (x *CatalogFormer) GetAs() uint32 {
+func (x *CatalogPreviousIncarnation) GetResolvedAs() uint32 {
 	if x != nil {
-		return x.As
+		return x.ResolvedAs
 	}
 	return 0
 }
 
-func (x *CatalogFormer) GetLog() uint32 {
+func (x *CatalogPreviousIncarnation) GetSourceLog() uint32 {
 	if x != nil {
-		return x.Log
+		return x.SourceLog
 	}
 	return 0
 }
 
-func (x *CatalogFormer) GetRewind() uint64 {
+func (x *CatalogPreviousIncarnation) GetTruncateAt() uint64 {
 	if x != nil {
-		return x.Rewind
+		return x.TruncateAt
 	}
 	return 0
 }
@@ -3886,7 +3897,7 @@ var File_troupe_v1_catalog_proto protoreflect.FileDescriptor
 
 const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\n" +
-	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xda\f\n" +
+	"\x17troupe/v1/catalog.proto\x12\ttroupe.v1\"\xe0\r\n" +
 	"\fCatalogEntry\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12;\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1b.troupe.v1.CatalogBootstrapH\x00R\tbootstrap\x12,\n" +
@@ -3897,8 +3908,8 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\aleaving\x18\a \x01(\v2\x19.troupe.v1.CatalogLeavingH\x00R\aleaving\x12,\n" +
 	"\x04stay\x18\b \x01(\v2\x16.troupe.v1.CatalogStayH\x00R\x04stay\x12,\n" +
 	"\x04left\x18\t \x01(\v2\x16.troupe.v1.CatalogLeftH\x00R\x04left\x122\n" +
-	"\x06forget\x18\n" +
-	" \x01(\v2\x18.troupe.v1.CatalogForgetH\x00R\x06forget\x12<\n" +
+	"\x06remove\x18\n" +
+	" \x01(\v2\x18.troupe.v1.CatalogRemoveH\x00R\x06remove\x12<\n" +
 	"\n" +
 	"move_begin\x18\v \x01(\v2\x1b.troupe.v1.CatalogMoveBeginH\x00R\tmoveBegin\x12?\n" +
 	"\vmove_commit\x18\f \x01(\v2\x1c.troupe.v1.CatalogMoveCommitH\x00R\n" +
@@ -3910,16 +3921,19 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"scriptLoad\x12B\n" +
 	"\fscript_flush\x18\x10 \x01(\v2\x1d.troupe.v1.CatalogScriptFlushH\x00R\vscriptFlush\x12E\n" +
 	"\rfunction_swap\x187 \x01(\v2\x1e.troupe.v1.CatalogFunctionSwapH\x00R\ffunctionSwap\x125\n" +
-	"\abalance\x18\x11 \x01(\v2\x19.troupe.v1.CatalogBalanceH\x00R\abalance\x126\n" +
-	"\bcopy_add\x18\x12 \x01(\v2\x19.troupe.v1.CatalogCopyAddH\x00R\acopyAdd\x129\n" +
-	"\tcopy_drop\x18\x13 \x01(\v2\x1a.troupe.v1.CatalogCopyDropH\x00R\bcopyDrop\x125\n" +
-	"\acovered\x18\x14 \x01(\v2\x19.troupe.v1.CatalogCoveredH\x00R\acovered\x129\n" +
-	"\ttake_over\x18\x15 \x01(\v2\x1a.troupe.v1.CatalogTakeOverH\x00R\btakeOver\x12/\n" +
-	"\x05raise\x18\x16 \x01(\v2\x17.troupe.v1.CatalogRaiseH\x00R\x05raise\x12,\n" +
-	"\x04rest\x18\x17 \x01(\v2\x16.troupe.v1.CatalogRestH\x00R\x04rest\x129\n" +
-	"\thand_over\x18\x18 \x01(\v2\x1a.troupe.v1.CatalogHandOverH\x00R\bhandOver\x12,\n" +
-	"\x04mark\x18( \x01(\v2\x16.troupe.v1.CatalogMarkH\x00R\x04mark\x122\n" +
-	"\x06rewind\x18) \x01(\v2\x18.troupe.v1.CatalogRewindH\x00R\x06rewind\x12E\n" +
+	"\abalance\x18\x11 \x01(\v2\x19.troupe.v1.CatalogBalanceH\x00R\abalance\x12?\n" +
+	"\vreplica_add\x18\x12 \x01(\v2\x1c.troupe.v1.CatalogReplicaAddH\x00R\n" +
+	"replicaAdd\x12B\n" +
+	"\freplica_drop\x18\x13 \x01(\v2\x1d.troupe.v1.CatalogReplicaDropH\x00R\vreplicaDrop\x12K\n" +
+	"\x0fmark_replicated\x18\x14 \x01(\v2 .troupe.v1.CatalogMarkReplicatedH\x00R\x0emarkReplicated\x128\n" +
+	"\bfailover\x18\x15 \x01(\v2\x1a.troupe.v1.CatalogFailoverH\x00R\bfailover\x12E\n" +
+	"\rraise_version\x18\x16 \x01(\v2\x1e.troupe.v1.CatalogRaiseVersionH\x00R\fraiseVersion\x12N\n" +
+	"\x10graceful_restart\x18\x17 \x01(\v2!.troupe.v1.CatalogGracefulRestartH\x00R\x0fgracefulRestart\x12>\n" +
+	"\n" +
+	"switchover\x18\x18 \x01(\v2\x1c.troupe.v1.CatalogSwitchoverH\x00R\n" +
+	"switchover\x12H\n" +
+	"\x0erecovery_point\x18( \x01(\v2\x1f.troupe.v1.CatalogRecoveryPointH\x00R\rrecoveryPoint\x128\n" +
+	"\btruncate\x18) \x01(\v2\x1a.troupe.v1.CatalogTruncateH\x00R\btruncate\x12E\n" +
 	"\rsettings_swap\x18< \x01(\v2\x1e.troupe.v1.CatalogSettingsSwapH\x00R\fsettingsSwap\x12N\n" +
 	"\x10acknowledge_loss\x18\x19 \x01(\v2!.troupe.v1.CatalogAcknowledgeLossH\x00R\x0facknowledgeLossB\b\n" +
 	"\x06change\"\xdc\x01\n" +
@@ -3932,45 +3946,45 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02at\x18\x05 \x01(\x03R\x02at\x125\n" +
 	"\bsettings\x18\x06 \x03(\v2\x19.troupe.v1.CatalogSettingR\bsettings\"!\n" +
 	"\vCatalogLead\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\"\xce\x02\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\"\x8e\x03\n" +
 	"\vCatalogJoin\x120\n" +
 	"\x06member\x18\x01 \x01(\v2\x18.troupe.v1.CatalogMemberR\x06member\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x121\n" +
 	"\x06claims\x18\x04 \x03(\v2\x19.troupe.v1.CatalogSettingR\x06claims\x12\x14\n" +
-	"\x05ended\x18\x05 \x01(\x04R\x05ended\x12*\n" +
-	"\x04kept\x18\x06 \x03(\v2\x16.troupe.v1.CatalogKeptR\x04kept\x12\x16\n" +
-	"\x06stored\x18( \x03(\rR\x06stored\x12\x12\n" +
-	"\x04boot\x18) \x01(\x04R\x04boot\x12\x16\n" +
-	"\x06closed\x18* \x01(\x04R\x06closed\x12\x18\n" +
-	"\arewound\x18+ \x01(\x04R\arewound\"w\n" +
-	"\vCatalogMark\x12\x16\n" +
+	"\x05ended\x18\x05 \x01(\x04R\x05ended\x12B\n" +
+	"\rstored_shards\x18\x06 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\fstoredShards\x12!\n" +
+	"\freplica_logs\x18( \x03(\rR\vreplicaLogs\x12\x17\n" +
+	"\aboot_id\x18) \x01(\x04R\x06bootId\x12%\n" +
+	"\x0eclean_shutdown\x18* \x01(\x04R\rcleanShutdown\x12!\n" +
+	"\ftruncated_at\x18+ \x01(\x04R\vtruncatedAt\"\x80\x01\n" +
+	"\x14CatalogRecoveryPoint\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06layout\x18\x02 \x01(\x04R\x06layout\x128\n" +
-	"\tpositions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogPositionR\tpositions\"[\n" +
-	"\x0fCatalogPosition\x12\x18\n" +
-	"\aprocess\x18\x01 \x01(\rR\aprocess\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\x04R\bposition\x12\x12\n" +
-	"\x04boot\x18\x03 \x01(\x04R\x04boot\"#\n" +
-	"\rCatalogRewind\x12\x12\n" +
-	"\x04mark\x18\x01 \x01(\x04R\x04mark\"M\n" +
-	"\vCatalogKept\x12\x14\n" +
+	"\tpositions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogPositionR\tpositions\"m\n" +
+	"\x0fCatalogPosition\x12%\n" +
+	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\x04R\bposition\x12\x17\n" +
+	"\aboot_id\x18\x03 \x01(\x04R\x06bootId\"8\n" +
+	"\x0fCatalogTruncate\x12%\n" +
+	"\x0erecovery_point\x18\x01 \x01(\x04R\rrecoveryPoint\"T\n" +
+	"\x12CatalogStoredShard\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04move\x18\x03 \x01(\x04R\x04move\"\xa7\x01\n" +
+	"\x04move\x18\x03 \x01(\x04R\x04move\"\xb6\x01\n" +
 	"\vCatalogDown\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x0e\n" +
 	"\x02at\x18\x04 \x01(\x03R\x02at\x12*\n" +
-	"\x04keys\x18\x05 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12\x16\n" +
-	"\x06turned\x18\x06 \x01(\x04R\x06turned\"y\n" +
+	"\x04keys\x18\x05 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12%\n" +
+	"\x0eliveness_epoch\x18\x06 \x01(\x04R\rlivenessEpoch\"\x88\x01\n" +
 	"\tCatalogUp\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x0e\n" +
-	"\x02at\x18\x04 \x01(\x03R\x02at\x12\x16\n" +
-	"\x06turned\x18\x05 \x01(\x04R\x06turned\"0\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02at\x12%\n" +
+	"\x0eliveness_epoch\x18\x05 \x01(\x04R\rlivenessEpoch\"0\n" +
 	"\x0eCatalogLeaving\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\"-\n" +
@@ -3978,17 +3992,17 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\"\x1d\n" +
 	"\vCatalogLeft\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\fR\x02id\"\x8c\x01\n" +
-	"\rCatalogForget\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\"\x94\x01\n" +
+	"\rCatalogRemove\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12*\n" +
-	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12/\n" +
-	"\x06owners\x18\x04 \x03(\v2\x17.troupe.v1.CatalogOwnerR\x06owners\"`\n" +
+	"\x04keys\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x127\n" +
+	"\tprimaries\x18\x04 \x03(\v2\x19.troupe.v1.CatalogPrimaryR\tprimaries\"f\n" +
 	"\x10CatalogMoveBegin\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\fR\x02to\x12\x10\n" +
-	"\x03why\x182 \x01(\rR\x03why\"=\n" +
+	"\x02to\x18\x03 \x01(\fR\x02to\x12\x16\n" +
+	"\x06reason\x182 \x01(\rR\x06reason\"=\n" +
 	"\x11CatalogMoveCommit\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
 	"\x04move\x18\x02 \x01(\x04R\x04move\"<\n" +
@@ -4017,59 +4031,59 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x0eCatalogLibrary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\fR\x04code\x128\n" +
-	"\tfunctions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogFunctionR\tfunctions\"{\n" +
+	"\tfunctions\x18\x03 \x03(\v2\x1a.troupe.v1.CatalogFunctionR\tfunctions\"\x86\x01\n" +
 	"\x0fCatalogFunction\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\fR\x04name\x12\x1c\n" +
-	"\tdescribed\x18\x02 \x01(\bR\tdescribed\x12 \n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12'\n" +
+	"\x0fhas_description\x18\x02 \x01(\bR\x0ehasDescription\x12 \n" +
 	"\vdescription\x18\x03 \x01(\fR\vdescription\x12\x14\n" +
 	"\x05flags\x18\x04 \x01(\rR\x05flags\"(\n" +
 	"\x0eCatalogBalance\x12\x16\n" +
-	"\x06paused\x18\x01 \x01(\bR\x06paused\"B\n" +
-	"\x0eCatalogProcess\x12\x0e\n" +
+	"\x06paused\x18\x01 \x01(\bR\x06paused\"F\n" +
+	"\x12CatalogIncarnation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xb8\x01\n" +
-	"\x0eCatalogCopyAdd\x12/\n" +
-	"\x05owner\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x05owner\x12-\n" +
-	"\x04copy\x18\x02 \x01(\v2\x19.troupe.v1.CatalogProcessR\x04copy\x12\x16\n" +
-	"\x06copied\x18\x03 \x01(\x04R\x06copied\x12.\n" +
-	"\x06shards\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeptR\x06shards\"\xbb\x01\n" +
-	"\x0fCatalogCopyDrop\x12/\n" +
-	"\x05owner\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x05owner\x12-\n" +
-	"\x04copy\x18\x02 \x01(\v2\x19.troupe.v1.CatalogProcessR\x04copy\x12\x16\n" +
-	"\x06copied\x18\x03 \x01(\x04R\x06copied\x12\x14\n" +
-	"\x05alone\x18\x04 \x01(\bR\x05alone\x12\x1a\n" +
-	"\bretained\x18\x05 \x01(\bR\bretained\"\x89\x01\n" +
-	"\x0eCatalogCovered\x12/\n" +
-	"\x05owner\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x05owner\x12.\n" +
-	"\x06shards\x18\x02 \x03(\v2\x16.troupe.v1.CatalogKeptR\x06shards\x12\x16\n" +
-	"\x06copied\x18\x03 \x01(\x04R\x06copied\"\xef\x01\n" +
-	"\x0fCatalogTakeOver\x12-\n" +
-	"\x04dead\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x04dead\x12-\n" +
-	"\x04heir\x18\x02 \x01(\v2\x19.troupe.v1.CatalogProcessR\x04heir\x12\x0e\n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xe4\x01\n" +
+	"\x11CatalogReplicaAdd\x127\n" +
+	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x127\n" +
+	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12&\n" +
+	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\x125\n" +
+	"\x06shards\x18\x04 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\"\xe6\x01\n" +
+	"\x12CatalogReplicaDrop\x127\n" +
+	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x127\n" +
+	"\areplica\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\areplica\x12&\n" +
+	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\x12\x1a\n" +
+	"\bisolated\x18\x04 \x01(\bR\bisolated\x12\x1a\n" +
+	"\bretained\x18\x05 \x01(\bR\bretained\"\xaf\x01\n" +
+	"\x15CatalogMarkReplicated\x127\n" +
+	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x125\n" +
+	"\x06shards\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12&\n" +
+	"\x0fin_sync_version\x18\x03 \x01(\x04R\rinSyncVersion\"\x9a\x02\n" +
+	"\x0fCatalogFailover\x121\n" +
+	"\x04dead\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x04dead\x12;\n" +
+	"\tcandidate\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\tcandidate\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12*\n" +
 	"\x04keys\x18\x04 \x03(\v2\x16.troupe.v1.CatalogKeysR\x04keys\x12\x14\n" +
-	"\x05ended\x18\x05 \x01(\bR\x05ended\x12\x16\n" +
-	"\x06silent\x18\x06 \x01(\x03R\x06silent\x12\x14\n" +
-	"\x05stale\x18\a \x01(\bR\x05stale\"l\n" +
-	"\fCatalogRaise\x12'\n" +
-	"\x0fcluster_version\x18\x01 \x01(\rR\x0eclusterVersion\x123\n" +
-	"\amembers\x18\x02 \x03(\v2\x19.troupe.v1.CatalogProcessR\amembers\"f\n" +
-	"\vCatalogRest\x123\n" +
-	"\aprocess\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\aprocess\x12\x0e\n" +
-	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x12\n" +
-	"\x04over\x18\x03 \x01(\bR\x04over\"\xc9\x01\n" +
-	"\x0fCatalogHandOver\x12/\n" +
-	"\x05owner\x18\x01 \x01(\v2\x19.troupe.v1.CatalogProcessR\x05owner\x12)\n" +
-	"\x02to\x18\x02 \x01(\v2\x19.troupe.v1.CatalogProcessR\x02to\x12.\n" +
-	"\x06shards\x18\x03 \x03(\v2\x16.troupe.v1.CatalogKeptR\x06shards\x12\x12\n" +
-	"\x04lent\x18\x04 \x01(\bR\x04lent\x12\x16\n" +
-	"\x06copied\x18\x05 \x01(\x04R\x06copied\"7\n" +
+	"\x05ended\x18\x05 \x01(\bR\x05ended\x12/\n" +
+	"\x13unresponsive_millis\x18\x06 \x01(\x03R\x12unresponsiveMillis\x12\x14\n" +
+	"\x05stale\x18\a \x01(\bR\x05stale\"w\n" +
+	"\x13CatalogRaiseVersion\x12'\n" +
+	"\x0fcluster_version\x18\x01 \x01(\rR\x0eclusterVersion\x127\n" +
+	"\amembers\x18\x02 \x03(\v2\x1d.troupe.v1.CatalogIncarnationR\amembers\"\x83\x01\n" +
+	"\x16CatalogGracefulRestart\x12?\n" +
+	"\vincarnation\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\vincarnation\x12\x0e\n" +
+	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x18\n" +
+	"\aexpired\x18\x03 \x01(\bR\aexpired\"\xf8\x01\n" +
+	"\x11CatalogSwitchover\x127\n" +
+	"\aprimary\x18\x01 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\aprimary\x12-\n" +
+	"\x02to\x18\x02 \x01(\v2\x1d.troupe.v1.CatalogIncarnationR\x02to\x125\n" +
+	"\x06shards\x18\x03 \x03(\v2\x1d.troupe.v1.CatalogStoredShardR\x06shards\x12\x1c\n" +
+	"\ttemporary\x18\x04 \x01(\bR\ttemporary\x12&\n" +
+	"\x0fin_sync_version\x18\x05 \x01(\x04R\rinSyncVersion\"7\n" +
 	"\vCatalogKeys\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x12\n" +
-	"\x04keys\x18\x02 \x01(\x03R\x04keys\"4\n" +
-	"\fCatalogOwner\x12\x14\n" +
+	"\x04keys\x18\x02 \x01(\x03R\x04keys\"6\n" +
+	"\x0eCatalogPrimary\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\fR\x02to\"\xa6\a\n" +
+	"\x02to\x18\x02 \x01(\fR\x02to\"\x95\b\n" +
 	"\rCatalogMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x12\n" +
@@ -4080,63 +4094,66 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\vgossip_port\x18\x06 \x01(\rR\n" +
 	"gossipPort\x12\x1d\n" +
 	"\n" +
-	"actor_port\x18\a \x01(\rR\tactorPort\x12\x1f\n" +
-	"\vstream_port\x18\b \x01(\rR\n" +
-	"streamPort\x12 \n" +
+	"actor_port\x18\a \x01(\rR\tactorPort\x12\x1b\n" +
+	"\tpeer_port\x18\b \x01(\rR\bpeerPort\x12 \n" +
 	"\vincarnation\x18\t \x01(\x04R\vincarnation\x12\x17\n" +
 	"\araft_id\x18\n" +
 	" \x01(\x04R\x06raftId\x12\x16\n" +
 	"\x06number\x18\v \x01(\rR\x06number\x12\x18\n" +
 	"\aleaving\x18\f \x01(\bR\aleaving\x12\x12\n" +
 	"\x04down\x18\r \x01(\bR\x04down\x12\x14\n" +
-	"\x05since\x18\x0e \x01(\x03R\x05since\x12\x12\n" +
-	"\x04past\x18\x0f \x03(\x04R\x04past\x12\x16\n" +
-	"\x06turned\x18\x10 \x01(\x04R\x06turned\x12\x1d\n" +
-	"\n" +
-	"slots_port\x18\x11 \x01(\rR\tslotsPort\x129\n" +
+	"\x05since\x18\x0e \x01(\x03R\x05since\x12+\n" +
+	"\x11past_incarnations\x18\x0f \x03(\x04R\x10pastIncarnations\x12%\n" +
+	"\x0eliveness_epoch\x18\x10 \x01(\x04R\rlivenessEpoch\x12*\n" +
+	"\x11cluster_mode_port\x18\x11 \x01(\rR\x0fclusterModePort\x129\n" +
 	"\tannounced\x187 \x01(\v2\x1b.troupe.v1.CatalogAnnouncedR\tannounced\x12!\n" +
-	"\fconsole_port\x18\x1a \x01(\rR\vconsolePort\x12\x18\n" +
-	"\aprocess\x18\x12 \x01(\rR\aprocess\x12\x1a\n" +
-	"\bcommands\x18\x13 \x01(\fR\bcommands\x12\x12\n" +
-	"\x04disk\x18\x14 \x01(\x04R\x04disk\x12.\n" +
+	"\fconsole_port\x18\x1a \x01(\rR\vconsolePort\x12%\n" +
+	"\x0eincarnation_id\x18\x12 \x01(\rR\rincarnationId\x12\x1a\n" +
+	"\bcommands\x18\x13 \x01(\fR\bcommands\x12\x17\n" +
+	"\adisk_id\x18\x14 \x01(\x04R\x06diskId\x12.\n" +
 	"\x13min_cluster_version\x188 \x01(\rR\x11minClusterVersion\x12.\n" +
-	"\x13max_cluster_version\x18\x15 \x01(\rR\x11maxClusterVersion\x12.\n" +
-	"\x06copies\x18\x16 \x03(\v2\x16.troupe.v1.CatalogCopyR\x06copies\x12\x16\n" +
-	"\x06copied\x18\x17 \x01(\x04R\x06copied\x12,\n" +
-	"\x05stale\x18\x1b \x03(\v2\x16.troupe.v1.CatalogCopyR\x05stale\x12\x18\n" +
-	"\aresting\x18\x18 \x01(\bR\aresting\x12\x18\n" +
-	"\awitness\x18\x19 \x01(\bR\awitness\x12\x1b\n" +
-	"\tstored_at\x18( \x01(\rR\bstoredAt\x12\x16\n" +
-	"\x06rewind\x18) \x01(\x04R\x06rewind\"\x99\x01\n" +
+	"\x13max_cluster_version\x18\x15 \x01(\rR\x11maxClusterVersion\x122\n" +
+	"\ain_sync\x18\x16 \x03(\v2\x19.troupe.v1.CatalogReplicaR\x06inSync\x12&\n" +
+	"\x0fin_sync_version\x18\x17 \x01(\x04R\rinSyncVersion\x12/\n" +
+	"\x05stale\x18\x1b \x03(\v2\x19.troupe.v1.CatalogReplicaR\x05stale\x12\x1e\n" +
+	"\n" +
+	"restarting\x18\x18 \x01(\bR\n" +
+	"restarting\x12\x18\n" +
+	"\awitness\x18\x19 \x01(\bR\awitness\x12!\n" +
+	"\fdisk_replica\x18( \x01(\rR\vdiskReplica\x12\x1f\n" +
+	"\vtruncate_at\x18) \x01(\x04R\n" +
+	"truncateAt\"\xa6\x01\n" +
 	"\x10CatalogAnnounced\x12\x0e\n" +
 	"\x02ip\x18\x01 \x01(\fR\x02ip\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\fR\bhostname\x12\x1f\n" +
 	"\vclient_port\x18\x03 \x01(\rR\n" +
-	"clientPort\x12\x1d\n" +
-	"\n" +
-	"slots_port\x18\x04 \x01(\rR\tslotsPort\x12\x19\n" +
-	"\btls_port\x18\x05 \x01(\rR\atlsPort\"?\n" +
-	"\vCatalogCopy\x12\x16\n" +
-	"\x06member\x18\x01 \x01(\rR\x06member\x12\x18\n" +
-	"\aprocess\x18\x02 \x01(\rR\aprocess\"\xe3\x02\n" +
-	"\fCatalogShard\x12\x14\n" +
-	"\x05owner\x18\x01 \x01(\rR\x05owner\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\rR\x02to\x12\x12\n" +
+	"clientPort\x12*\n" +
+	"\x11cluster_mode_port\x18\x04 \x01(\rR\x0fclusterModePort\x12\x19\n" +
+	"\btls_port\x18\x05 \x01(\rR\atlsPort\"O\n" +
+	"\x0eCatalogReplica\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\rR\x06member\x12%\n" +
+	"\x0eincarnation_id\x18\x02 \x01(\rR\rincarnationId\"\xe2\x03\n" +
+	"\fCatalogShard\x12\x18\n" +
+	"\aprimary\x18\x01 \x01(\rR\aprimary\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1f\n" +
+	"\vmove_target\x18\x03 \x01(\rR\n" +
+	"moveTarget\x12\x12\n" +
 	"\x04move\x18\x04 \x01(\x04R\x04move\x12\x12\n" +
 	"\x04keys\x18\x05 \x01(\x03R\x04keys\x12\x17\n" +
 	"\alost_at\x18\x06 \x01(\x03R\x06lostAt\x12\x1b\n" +
 	"\tlost_keys\x18\a \x01(\x03R\blostKeys\x12\x14\n" +
-	"\x05since\x18\b \x01(\x04R\x05since\x12\x18\n" +
-	"\abrought\x18\t \x01(\x04R\abrought\x12\x14\n" +
-	"\x05taken\x18\n" +
-	" \x01(\rR\x05taken\x12\x12\n" +
-	"\x04bare\x18\v \x01(\bR\x04bare\x12\x12\n" +
-	"\x04home\x18\f \x01(\rR\x04home\x12\x1f\n" +
+	"\x05since\x18\b \x01(\x04R\x05since\x12\x1f\n" +
+	"\vsource_move\x18\t \x01(\x04R\n" +
+	"sourceMove\x12#\n" +
+	"\rpromoted_from\x18\n" +
+	" \x01(\rR\fpromotedFrom\x12)\n" +
+	"\x10under_replicated\x18\v \x01(\bR\x0funderReplicated\x12+\n" +
+	"\x11preferred_primary\x18\f \x01(\rR\x10preferredPrimary\x12\x1f\n" +
 	"\vstale_epoch\x18\r \x01(\x04R\n" +
-	"staleEpoch\x12\x18\n" +
-	"\aholders\x18( \x03(\rR\aholders\x12\x10\n" +
-	"\x03why\x182 \x01(\rR\x03why\"\xe4\x06\n" +
+	"staleEpoch\x12-\n" +
+	"\x12surviving_replicas\x18( \x03(\rR\x11survivingReplicas\x12\x1f\n" +
+	"\vmove_reason\x182 \x01(\rR\n" +
+	"moveReason\"\xc5\a\n" +
 	"\x0fCatalogSnapshot\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4158,12 +4175,12 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06origin\x18\x0e \x01(\fR\x06origin\x12\x1e\n" +
 	"\n" +
 	"recoveries\x18\x0f \x01(\rR\n" +
-	"recoveries\x12\x18\n" +
-	"\aprocess\x18\x10 \x01(\rR\aprocess\x120\n" +
-	"\x06former\x18\x11 \x03(\v2\x18.troupe.v1.CatalogFormerR\x06former\x12'\n" +
-	"\x0fcluster_version\x18\x12 \x01(\rR\x0eclusterVersion\x128\n" +
-	"\ttakeovers\x18\x13 \x03(\v2\x1a.troupe.v1.CatalogTakeoverR\ttakeovers\x12*\n" +
-	"\x04mark\x18( \x01(\v2\x16.troupe.v1.CatalogMarkR\x04mark\x12.\n" +
+	"recoveries\x12.\n" +
+	"\x13last_incarnation_id\x18\x10 \x01(\rR\x11lastIncarnationId\x12Z\n" +
+	"\x15previous_incarnations\x18\x11 \x03(\v2%.troupe.v1.CatalogPreviousIncarnationR\x14previousIncarnations\x12'\n" +
+	"\x0fcluster_version\x18\x12 \x01(\rR\x0eclusterVersion\x12=\n" +
+	"\tfailovers\x18\x13 \x03(\v2\x1f.troupe.v1.CatalogFailoverEventR\tfailovers\x12F\n" +
+	"\x0erecovery_point\x18( \x01(\v2\x1f.troupe.v1.CatalogRecoveryPointR\rrecoveryPoint\x12.\n" +
 	"\x06losses\x18\x14 \x03(\v2\x16.troupe.v1.CatalogLossR\x06losses\x12\x1b\n" +
 	"\tlast_loss\x18\x15 \x01(\x04R\blastLoss\"\x81\x01\n" +
 	"\vCatalogLoss\x12\x0e\n" +
@@ -4174,19 +4191,22 @@ const file_troupe_v1_catalog_proto_rawDesc = "" +
 	"\x06shards\x18\x05 \x01(\rR\x06shards\x12\x12\n" +
 	"\x04keys\x18\x06 \x01(\x03R\x04keys\"2\n" +
 	"\x16CatalogAcknowledgeLoss\x12\x18\n" +
-	"\athrough\x18\x01 \x01(\x04R\athrough\"u\n" +
-	"\x0fCatalogTakeover\x12\x12\n" +
+	"\athrough\x18\x01 \x01(\x04R\athrough\"\x93\x01\n" +
+	"\x14CatalogFailoverEvent\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\rR\x02to\x12\x0e\n" +
-	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x16\n" +
-	"\x06silent\x18\x04 \x01(\x03R\x06silent\x12\x16\n" +
-	"\x06shards\x18\x05 \x01(\rR\x06shards\"{\n" +
-	"\rCatalogFormer\x12\x18\n" +
-	"\aprocess\x18\x01 \x01(\rR\aprocess\x12\x16\n" +
-	"\x06member\x18\x02 \x01(\rR\x06member\x12\x0e\n" +
-	"\x02as\x18\x03 \x01(\rR\x02as\x12\x10\n" +
-	"\x03log\x18\x04 \x01(\rR\x03log\x12\x16\n" +
-	"\x06rewind\x18( \x01(\x04R\x06rewindB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
+	"\x02at\x18\x03 \x01(\x03R\x02at\x12/\n" +
+	"\x13unresponsive_millis\x18\x04 \x01(\x03R\x12unresponsiveMillis\x12\x16\n" +
+	"\x06shards\x18\x05 \x01(\rR\x06shards\"\xbc\x01\n" +
+	"\x1aCatalogPreviousIncarnation\x12%\n" +
+	"\x0eincarnation_id\x18\x01 \x01(\rR\rincarnationId\x12\x16\n" +
+	"\x06member\x18\x02 \x01(\rR\x06member\x12\x1f\n" +
+	"\vresolved_as\x18\x03 \x01(\rR\n" +
+	"resolvedAs\x12\x1d\n" +
+	"\n" +
+	"source_log\x18\x04 \x01(\rR\tsourceLog\x12\x1f\n" +
+	"\vtruncate_at\x18( \x01(\x04R\n" +
+	"truncateAtB5Z3github.com/troupedb/troupe/proto/troupe/v1;troupev1b\x06proto3"
 
 var (
 	file_troupe_v1_catalog_proto_rawDescOnce sync.Once
@@ -4202,52 +4222,52 @@ func file_troupe_v1_catalog_proto_rawDescGZIP() []byte {
 
 var file_troupe_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_troupe_v1_catalog_proto_goTypes = []any{
-	(*CatalogEntry)(nil),           // 0: troupe.v1.CatalogEntry
-	(*CatalogBootstrap)(nil),       // 1: troupe.v1.CatalogBootstrap
-	(*CatalogLead)(nil),            // 2: troupe.v1.CatalogLead
-	(*CatalogJoin)(nil),            // 3: troupe.v1.CatalogJoin
-	(*CatalogMark)(nil),            // 4: troupe.v1.CatalogMark
-	(*CatalogPosition)(nil),        // 5: troupe.v1.CatalogPosition
-	(*CatalogRewind)(nil),          // 6: troupe.v1.CatalogRewind
-	(*CatalogKept)(nil),            // 7: troupe.v1.CatalogKept
-	(*CatalogDown)(nil),            // 8: troupe.v1.CatalogDown
-	(*CatalogUp)(nil),              // 9: troupe.v1.CatalogUp
-	(*CatalogLeaving)(nil),         // 10: troupe.v1.CatalogLeaving
-	(*CatalogStay)(nil),            // 11: troupe.v1.CatalogStay
-	(*CatalogLeft)(nil),            // 12: troupe.v1.CatalogLeft
-	(*CatalogForget)(nil),          // 13: troupe.v1.CatalogForget
-	(*CatalogMoveBegin)(nil),       // 14: troupe.v1.CatalogMoveBegin
-	(*CatalogMoveCommit)(nil),      // 15: troupe.v1.CatalogMoveCommit
-	(*CatalogMoveAbort)(nil),       // 16: troupe.v1.CatalogMoveAbort
-	(*CatalogSettings)(nil),        // 17: troupe.v1.CatalogSettings
-	(*CatalogSettingsSwap)(nil),    // 18: troupe.v1.CatalogSettingsSwap
-	(*CatalogSetting)(nil),         // 19: troupe.v1.CatalogSetting
-	(*CatalogScriptLoad)(nil),      // 20: troupe.v1.CatalogScriptLoad
-	(*CatalogScriptFlush)(nil),     // 21: troupe.v1.CatalogScriptFlush
-	(*CatalogFunctionSwap)(nil),    // 22: troupe.v1.CatalogFunctionSwap
-	(*CatalogFunctions)(nil),       // 23: troupe.v1.CatalogFunctions
-	(*CatalogLibrary)(nil),         // 24: troupe.v1.CatalogLibrary
-	(*CatalogFunction)(nil),        // 25: troupe.v1.CatalogFunction
-	(*CatalogBalance)(nil),         // 26: troupe.v1.CatalogBalance
-	(*CatalogProcess)(nil),         // 27: troupe.v1.CatalogProcess
-	(*CatalogCopyAdd)(nil),         // 28: troupe.v1.CatalogCopyAdd
-	(*CatalogCopyDrop)(nil),        // 29: troupe.v1.CatalogCopyDrop
-	(*CatalogCovered)(nil),         // 30: troupe.v1.CatalogCovered
-	(*CatalogTakeOver)(nil),        // 31: troupe.v1.CatalogTakeOver
-	(*CatalogRaise)(nil),           // 32: troupe.v1.CatalogRaise
-	(*CatalogRest)(nil),            // 33: troupe.v1.CatalogRest
-	(*CatalogHandOver)(nil),        // 34: troupe.v1.CatalogHandOver
-	(*CatalogKeys)(nil),            // 35: troupe.v1.CatalogKeys
-	(*CatalogOwner)(nil),           // 36: troupe.v1.CatalogOwner
-	(*CatalogMember)(nil),          // 37: troupe.v1.CatalogMember
-	(*CatalogAnnounced)(nil),       // 38: troupe.v1.CatalogAnnounced
-	(*CatalogCopy)(nil),            // 39: troupe.v1.CatalogCopy
-	(*CatalogShard)(nil),           // 40: troupe.v1.CatalogShard
-	(*CatalogSnapshot)(nil),        // 41: troupe.v1.CatalogSnapshot
-	(*CatalogLoss)(nil),            // 42: troupe.v1.CatalogLoss
-	(*CatalogAcknowledgeLoss)(nil), // 43: troupe.v1.CatalogAcknowledgeLoss
-	(*CatalogTakeover)(nil),        // 44: troupe.v1.CatalogTakeover
-	(*CatalogFormer)(nil),          // 45: troupe.v1.CatalogFormer
+	(*CatalogEntry)(nil),               // 0: troupe.v1.CatalogEntry
+	(*CatalogBootstrap)(nil),           // 1: troupe.v1.CatalogBootstrap
+	(*CatalogLead)(nil),                // 2: troupe.v1.CatalogLead
+	(*CatalogJoin)(nil),                // 3: troupe.v1.CatalogJoin
+	(*CatalogRecoveryPoint)(nil),       // 4: troupe.v1.CatalogRecoveryPoint
+	(*CatalogPosition)(nil),            // 5: troupe.v1.CatalogPosition
+	(*CatalogTruncate)(nil),            // 6: troupe.v1.CatalogTruncate
+	(*CatalogStoredShard)(nil),         // 7: troupe.v1.CatalogStoredShard
+	(*CatalogDown)(nil),                // 8: troupe.v1.CatalogDown
+	(*CatalogUp)(nil),                  // 9: troupe.v1.CatalogUp
+	(*CatalogLeaving)(nil),             // 10: troupe.v1.CatalogLeaving
+	(*CatalogStay)(nil),                // 11: troupe.v1.CatalogStay
+	(*CatalogLeft)(nil),                // 12: troupe.v1.CatalogLeft
+	(*CatalogRemove)(nil),              // 13: troupe.v1.CatalogRemove
+	(*CatalogMoveBegin)(nil),           // 14: troupe.v1.CatalogMoveBegin
+	(*CatalogMoveCommit)(nil),          // 15: troupe.v1.CatalogMoveCommit
+	(*CatalogMoveAbort)(nil),           // 16: troupe.v1.CatalogMoveAbort
+	(*CatalogSettings)(nil),            // 17: troupe.v1.CatalogSettings
+	(*CatalogSettingsSwap)(nil),        // 18: troupe.v1.CatalogSettingsSwap
+	(*CatalogSetting)(nil),             // 19: troupe.v1.CatalogSetting
+	(*CatalogScriptLoad)(nil),          // 20: troupe.v1.CatalogScriptLoad
+	(*CatalogScriptFlush)(nil),         // 21: troupe.v1.CatalogScriptFlush
+	(*CatalogFunctionSwap)(nil),        // 22: troupe.v1.CatalogFunctionSwap
+	(*CatalogFunctions)(nil),           // 23: troupe.v1.CatalogFunctions
+	(*CatalogLibrary)(nil),             // 24: troupe.v1.CatalogLibrary
+	(*CatalogFunction)(nil),            // 25: troupe.v1.CatalogFunction
+	(*CatalogBalance)(nil),             // 26: troupe.v1.CatalogBalance
+	(*CatalogIncarnation)(nil),         // 27: troupe.v1.CatalogIncarnation
+	(*CatalogReplicaAdd)(nil),          // 28: troupe.v1.CatalogReplicaAdd
+	(*CatalogReplicaDrop)(nil),         // 29: troupe.v1.CatalogReplicaDrop
+	(*CatalogMarkReplicated)(nil),      // 30: troupe.v1.CatalogMarkReplicated
+	(*CatalogFailover)(nil),            // 31: troupe.v1.CatalogFailover
+	(*CatalogRaiseVersion)(nil),        // 32: troupe.v1.CatalogRaiseVersion
+	(*CatalogGracefulRestart)(nil),     // 33: troupe.v1.CatalogGracefulRestart
+	(*CatalogSwitchover)(nil),          // 34: troupe.v1.CatalogSwitchover
+	(*CatalogKeys)(nil),                // 35: troupe.v1.CatalogKeys
+	(*CatalogPrimary)(nil),             // 36: troupe.v1.CatalogPrimary
+	(*CatalogMember)(nil),              // 37: troupe.v1.CatalogMember
+	(*CatalogAnnounced)(nil),           // 38: troupe.v1.CatalogAnnounced
+	(*CatalogReplica)(nil),             // 39: troupe.v1.CatalogReplica
+	(*CatalogShard)(nil),               // 40: troupe.v1.CatalogShard
+	(*CatalogSnapshot)(nil),            // 41: troupe.v1.CatalogSnapshot
+	(*CatalogLoss)(nil),                // 42: troupe.v1.CatalogLoss
+	(*CatalogAcknowledgeLoss)(nil),     // 43: troupe.v1.CatalogAcknowledgeLoss
+	(*CatalogFailoverEvent)(nil),       // 44: troupe.v1.CatalogFailoverEvent
+	(*CatalogPreviousIncarnation)(nil), // 45: troupe.v1.CatalogPreviousIncarnation
 }
 var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	1,  // 0: troupe.v1.CatalogEntry.bootstrap:type_name -> troupe.v1.CatalogBootstrap
@@ -4258,7 +4278,7 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	10, // 5: troupe.v1.CatalogEntry.leaving:type_name -> troupe.v1.CatalogLeaving
 	11, // 6: troupe.v1.CatalogEntry.stay:type_name -> troupe.v1.CatalogStay
 	12, // 7: troupe.v1.CatalogEntry.left:type_name -> troupe.v1.CatalogLeft
-	13, // 8: troupe.v1.CatalogEntry.forget:type_name -> troupe.v1.CatalogForget
+	13, // 8: troupe.v1.CatalogEntry.remove:type_name -> troupe.v1.CatalogRemove
 	14, // 9: troupe.v1.CatalogEntry.move_begin:type_name -> troupe.v1.CatalogMoveBegin
 	15, // 10: troupe.v1.CatalogEntry.move_commit:type_name -> troupe.v1.CatalogMoveCommit
 	16, // 11: troupe.v1.CatalogEntry.move_abort:type_name -> troupe.v1.CatalogMoveAbort
@@ -4267,15 +4287,15 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	21, // 14: troupe.v1.CatalogEntry.script_flush:type_name -> troupe.v1.CatalogScriptFlush
 	22, // 15: troupe.v1.CatalogEntry.function_swap:type_name -> troupe.v1.CatalogFunctionSwap
 	26, // 16: troupe.v1.CatalogEntry.balance:type_name -> troupe.v1.CatalogBalance
-	28, // 17: troupe.v1.CatalogEntry.copy_add:type_name -> troupe.v1.CatalogCopyAdd
-	29, // 18: troupe.v1.CatalogEntry.copy_drop:type_name -> troupe.v1.CatalogCopyDrop
-	30, // 19: troupe.v1.CatalogEntry.covered:type_name -> troupe.v1.CatalogCovered
-	31, // 20: troupe.v1.CatalogEntry.take_over:type_name -> troupe.v1.CatalogTakeOver
-	32, // 21: troupe.v1.CatalogEntry.raise:type_name -> troupe.v1.CatalogRaise
-	33, // 22: troupe.v1.CatalogEntry.rest:type_name -> troupe.v1.CatalogRest
-	34, // 23: troupe.v1.CatalogEntry.hand_over:type_name -> troupe.v1.CatalogHandOver
-	4,  // 24: troupe.v1.CatalogEntry.mark:type_name -> troupe.v1.CatalogMark
-	6,  // 25: troupe.v1.CatalogEntry.rewind:type_name -> troupe.v1.CatalogRewind
+	28, // 17: troupe.v1.CatalogEntry.replica_add:type_name -> troupe.v1.CatalogReplicaAdd
+	29, // 18: troupe.v1.CatalogEntry.replica_drop:type_name -> troupe.v1.CatalogReplicaDrop
+	30, // 19: troupe.v1.CatalogEntry.mark_replicated:type_name -> troupe.v1.CatalogMarkReplicated
+	31, // 20: troupe.v1.CatalogEntry.failover:type_name -> troupe.v1.CatalogFailover
+	32, // 21: troupe.v1.CatalogEntry.raise_version:type_name -> troupe.v1.CatalogRaiseVersion
+	33, // 22: troupe.v1.CatalogEntry.graceful_restart:type_name -> troupe.v1.CatalogGracefulRestart
+	34, // 23: troupe.v1.CatalogEntry.switchover:type_name -> troupe.v1.CatalogSwitchover
+	4,  // 24: troupe.v1.CatalogEntry.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
+	6,  // 25: troupe.v1.CatalogEntry.truncate:type_name -> troupe.v1.CatalogTruncate
 	18, // 26: troupe.v1.CatalogEntry.settings_swap:type_name -> troupe.v1.CatalogSettingsSwap
 	43, // 27: troupe.v1.CatalogEntry.acknowledge_loss:type_name -> troupe.v1.CatalogAcknowledgeLoss
 	37, // 28: troupe.v1.CatalogBootstrap.member:type_name -> troupe.v1.CatalogMember
@@ -4283,42 +4303,42 @@ var file_troupe_v1_catalog_proto_depIdxs = []int32{
 	37, // 30: troupe.v1.CatalogJoin.member:type_name -> troupe.v1.CatalogMember
 	35, // 31: troupe.v1.CatalogJoin.keys:type_name -> troupe.v1.CatalogKeys
 	19, // 32: troupe.v1.CatalogJoin.claims:type_name -> troupe.v1.CatalogSetting
-	7,  // 33: troupe.v1.CatalogJoin.kept:type_name -> troupe.v1.CatalogKept
-	5,  // 34: troupe.v1.CatalogMark.positions:type_name -> troupe.v1.CatalogPosition
+	7,  // 33: troupe.v1.CatalogJoin.stored_shards:type_name -> troupe.v1.CatalogStoredShard
+	5,  // 34: troupe.v1.CatalogRecoveryPoint.positions:type_name -> troupe.v1.CatalogPosition
 	35, // 35: troupe.v1.CatalogDown.keys:type_name -> troupe.v1.CatalogKeys
-	35, // 36: troupe.v1.CatalogForget.keys:type_name -> troupe.v1.CatalogKeys
-	36, // 37: troupe.v1.CatalogForget.owners:type_name -> troupe.v1.CatalogOwner
+	35, // 36: troupe.v1.CatalogRemove.keys:type_name -> troupe.v1.CatalogKeys
+	36, // 37: troupe.v1.CatalogRemove.primaries:type_name -> troupe.v1.CatalogPrimary
 	19, // 38: troupe.v1.CatalogSettings.settings:type_name -> troupe.v1.CatalogSetting
 	19, // 39: troupe.v1.CatalogSettingsSwap.claims:type_name -> troupe.v1.CatalogSetting
 	19, // 40: troupe.v1.CatalogSettingsSwap.settings:type_name -> troupe.v1.CatalogSetting
 	24, // 41: troupe.v1.CatalogFunctionSwap.libraries:type_name -> troupe.v1.CatalogLibrary
 	24, // 42: troupe.v1.CatalogFunctions.libraries:type_name -> troupe.v1.CatalogLibrary
 	25, // 43: troupe.v1.CatalogLibrary.functions:type_name -> troupe.v1.CatalogFunction
-	27, // 44: troupe.v1.CatalogCopyAdd.owner:type_name -> troupe.v1.CatalogProcess
-	27, // 45: troupe.v1.CatalogCopyAdd.copy:type_name -> troupe.v1.CatalogProcess
-	7,  // 46: troupe.v1.CatalogCopyAdd.shards:type_name -> troupe.v1.CatalogKept
-	27, // 47: troupe.v1.CatalogCopyDrop.owner:type_name -> troupe.v1.CatalogProcess
-	27, // 48: troupe.v1.CatalogCopyDrop.copy:type_name -> troupe.v1.CatalogProcess
-	27, // 49: troupe.v1.CatalogCovered.owner:type_name -> troupe.v1.CatalogProcess
-	7,  // 50: troupe.v1.CatalogCovered.shards:type_name -> troupe.v1.CatalogKept
-	27, // 51: troupe.v1.CatalogTakeOver.dead:type_name -> troupe.v1.CatalogProcess
-	27, // 52: troupe.v1.CatalogTakeOver.heir:type_name -> troupe.v1.CatalogProcess
-	35, // 53: troupe.v1.CatalogTakeOver.keys:type_name -> troupe.v1.CatalogKeys
-	27, // 54: troupe.v1.CatalogRaise.members:type_name -> troupe.v1.CatalogProcess
-	27, // 55: troupe.v1.CatalogRest.process:type_name -> troupe.v1.CatalogProcess
-	27, // 56: troupe.v1.CatalogHandOver.owner:type_name -> troupe.v1.CatalogProcess
-	27, // 57: troupe.v1.CatalogHandOver.to:type_name -> troupe.v1.CatalogProcess
-	7,  // 58: troupe.v1.CatalogHandOver.shards:type_name -> troupe.v1.CatalogKept
+	27, // 44: troupe.v1.CatalogReplicaAdd.primary:type_name -> troupe.v1.CatalogIncarnation
+	27, // 45: troupe.v1.CatalogReplicaAdd.replica:type_name -> troupe.v1.CatalogIncarnation
+	7,  // 46: troupe.v1.CatalogReplicaAdd.shards:type_name -> troupe.v1.CatalogStoredShard
+	27, // 47: troupe.v1.CatalogReplicaDrop.primary:type_name -> troupe.v1.CatalogIncarnation
+	27, // 48: troupe.v1.CatalogReplicaDrop.replica:type_name -> troupe.v1.CatalogIncarnation
+	27, // 49: troupe.v1.CatalogMarkReplicated.primary:type_name -> troupe.v1.CatalogIncarnation
+	7,  // 50: troupe.v1.CatalogMarkReplicated.shards:type_name -> troupe.v1.CatalogStoredShard
+	27, // 51: troupe.v1.CatalogFailover.dead:type_name -> troupe.v1.CatalogIncarnation
+	27, // 52: troupe.v1.CatalogFailover.candidate:type_name -> troupe.v1.CatalogIncarnation
+	35, // 53: troupe.v1.CatalogFailover.keys:type_name -> troupe.v1.CatalogKeys
+	27, // 54: troupe.v1.CatalogRaiseVersion.members:type_name -> troupe.v1.CatalogIncarnation
+	27, // 55: troupe.v1.CatalogGracefulRestart.incarnation:type_name -> troupe.v1.CatalogIncarnation
+	27, // 56: troupe.v1.CatalogSwitchover.primary:type_name -> troupe.v1.CatalogIncarnation
+	27, // 57: troupe.v1.CatalogSwitchover.to:type_name -> troupe.v1.CatalogIncarnation
+	7,  // 58: troupe.v1.CatalogSwitchover.shards:type_name -> troupe.v1.CatalogStoredShard
 	38, // 59: troupe.v1.CatalogMember.announced:type_name -> troupe.v1.CatalogAnnounced
-	39, // 60: troupe.v1.CatalogMember.copies:type_name -> troupe.v1.CatalogCopy
-	39, // 61: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogCopy
+	39, // 60: troupe.v1.CatalogMember.in_sync:type_name -> troupe.v1.CatalogReplica
+	39, // 61: troupe.v1.CatalogMember.stale:type_name -> troupe.v1.CatalogReplica
 	37, // 62: troupe.v1.CatalogSnapshot.members:type_name -> troupe.v1.CatalogMember
 	40, // 63: troupe.v1.CatalogSnapshot.shards:type_name -> troupe.v1.CatalogShard
 	19, // 64: troupe.v1.CatalogSnapshot.settings:type_name -> troupe.v1.CatalogSetting
 	23, // 65: troupe.v1.CatalogSnapshot.functions:type_name -> troupe.v1.CatalogFunctions
-	45, // 66: troupe.v1.CatalogSnapshot.former:type_name -> troupe.v1.CatalogFormer
-	44, // 67: troupe.v1.CatalogSnapshot.takeovers:type_name -> troupe.v1.CatalogTakeover
-	4,  // 68: troupe.v1.CatalogSnapshot.mark:type_name -> troupe.v1.CatalogMark
+	45, // 66: troupe.v1.CatalogSnapshot.previous_incarnations:type_name -> troupe.v1.CatalogPreviousIncarnation
+	44, // 67: troupe.v1.CatalogSnapshot.failovers:type_name -> troupe.v1.CatalogFailoverEvent
+	4,  // 68: troupe.v1.CatalogSnapshot.recovery_point:type_name -> troupe.v1.CatalogRecoveryPoint
 	42, // 69: troupe.v1.CatalogSnapshot.losses:type_name -> troupe.v1.CatalogLoss
 	70, // [70:70] is the sub-list for method output_type
 	70, // [70:70] is the sub-list for method input_type
@@ -4341,7 +4361,7 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_Leaving)(nil),
 		(*CatalogEntry_Stay)(nil),
 		(*CatalogEntry_Left)(nil),
-		(*CatalogEntry_Forget)(nil),
+		(*CatalogEntry_Remove)(nil),
 		(*CatalogEntry_MoveBegin)(nil),
 		(*CatalogEntry_MoveCommit)(nil),
 		(*CatalogEntry_MoveAbort)(nil),
@@ -4350,15 +4370,15 @@ func file_troupe_v1_catalog_proto_init() {
 		(*CatalogEntry_ScriptFlush)(nil),
 		(*CatalogEntry_FunctionSwap)(nil),
 		(*CatalogEntry_Balance)(nil),
-		(*CatalogEntry_CopyAdd)(nil),
-		(*CatalogEntry_CopyDrop)(nil),
-		(*CatalogEntry_Covered)(nil),
-		(*CatalogEntry_TakeOver)(nil),
-		(*CatalogEntry_Raise)(nil),
-		(*CatalogEntry_Rest)(nil),
-		(*CatalogEntry_HandOver)(nil),
-		(*CatalogEntry_Mark)(nil),
-		(*CatalogEntry_Rewind)(nil),
+		(*CatalogEntry_ReplicaAdd)(nil),
+		(*CatalogEntry_ReplicaDrop)(nil),
+		(*CatalogEntry_MarkReplicated)(nil),
+		(*CatalogEntry_Failover)(nil),
+		(*CatalogEntry_RaiseVersion)(nil),
+		(*CatalogEntry_GracefulRestart)(nil),
+		(*CatalogEntry_Switchover)(nil),
+		(*CatalogEntry_RecoveryPoint)(nil),
+		(*CatalogEntry_Truncate)(nil),
 		(*CatalogEntry_SettingsSwap)(nil),
 		(*CatalogEntry_AcknowledgeLoss)(nil),
 	}

@@ -21,28 +21,28 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Envelope is a control message between two nodes. Strings are ASCII.
+// Envelope carries a control message from one node to another. Its strings are ASCII.
 type Envelope struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The sender's cluster. Empty as long as it is in none.
+	// The ID of the sender's cluster. It is empty until the sender has joined one.
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// The sender's identity, and which start of its process this is.
+	// The sender's member ID and incarnation.
 	FromId          string `protobuf:"bytes,2,opt,name=from_id,json=fromId,proto3" json:"from_id,omitempty"`
 	FromIncarnation uint64 `protobuf:"varint,3,opt,name=from_incarnation,json=fromIncarnation,proto3" json:"from_incarnation,omitempty"`
-	// Where the sender is reached: host:port of its control messages.
+	// The host:port at which the sender receives control messages.
 	FromAddress string `protobuf:"bytes,4,opt,name=from_address,json=fromAddress,proto3" json:"from_address,omitempty"`
-	// The epoch of the catalog as the sender knows it.
+	// The latest catalog epoch that the sender has seen.
 	Epoch uint64 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// What the payload is.
+	// The type of the payload.
 	Kind uint32 `protobuf:"varint,6,opt,name=kind,proto3" json:"kind,omitempty"`
-	// Grows with each of the sender's messages, so that copies are told.
+	// Increases with each message from the sender, so that the receiver can drop duplicates.
 	Sequence uint64 `protobuf:"varint,7,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// Of requests and replies: which request.
+	// Matches a reply to its request.
 	Correlation uint64 `protobuf:"varint,8,opt,name=correlation,proto3" json:"correlation,omitempty"`
 	Reply       bool   `protobuf:"varint,9,opt,name=reply,proto3" json:"reply,omitempty"`
-	// Of requests: how long the sender waits, milliseconds.
+	// In a request, how long the sender waits for the reply, in milliseconds.
 	Wait uint32 `protobuf:"varint,10,opt,name=wait,proto3" json:"wait,omitempty"`
-	// Of replies: why there is no payload.
+	// In a reply, the reason why the request failed.
 	Error         string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
 	Payload       []byte `protobuf:"bytes,12,opt,name=payload,proto3" json:"payload,omitempty"`
 	unknownFields protoimpl.UnknownFields
