@@ -46,7 +46,7 @@ func startStreams(t *testing.T) *streams {
 	flags := func(i int) []string {
 		return []string{
 			"--isolated=false", "--cluster", name, "--name", fmt.Sprint("n", i), "--gossip-port", port(3 * i), "--actor-port", port(3*i + 1),
-			"--stream-port", port(3*i + 2), "--join", "127.0.0.1:" + port(0), "--shards", "8",
+			"--peer-port", port(3*i + 2), "--join", "127.0.0.1:" + port(0), "--shards", "8",
 		}
 	}
 	first := target.Start(t, target.Options{Args: append(flags(0), "--bootstrap-expect", "1")})

@@ -89,7 +89,7 @@ func TestClusterSurvivesKill(t *testing.T) {
 	for _, who := range []string{"the leader of the catalog", "a follower"} {
 		t.Run(who, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, 3, "--copies", "1")
+			c := newCluster(t, 3, "--replication-factor", "1")
 			c.losesData = true
 			c.start(c.nodes...)
 			fill(t, c.nodes[0], 2000) // early: nodes tell of their keys now and then
@@ -147,14 +147,14 @@ func checkLoss(t *testing.T, from, victim *node, shards int, killed time.Time) {
 // on the other nodes.
 func TestClusterForgets(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, "--copies", "1")
+	c := startCluster(t, 3, "--replication-factor", "1")
 	c.losesData = true
 	victim, a, b := c.nodes[2], c.nodes[0], c.nodes[1]
 	fill(t, a, 2000)
 	lost := memberOf(victim.view(), victim.name).Shards
 	q := startInquest(c, random(t), mixed(victim, a, b), a, b)
 	time.Sleep(warmUp)
-	if v, err := a.ask("TROUPE", "FORGET", victim.name); err != nil || v.Kind != client.Error {
+	if v, err := a.ask("TROUPE", "REMOVE", victim.name); err != nil || v.Kind != client.Error {
 		t.Errorf("FORGET of a node that is up: %s %v", v.Format(), err)
 	}
 	killed := time.Now()
@@ -177,7 +177,7 @@ func (c *cluster) forget(by, victim *node) {
 	c.t.Helper()
 	c.awaitState(by, victim, "down")
 	c.await("FORGET", func() string {
-		v, err := by.ask("TROUPE", "FORGET", victim.name, "YES")
+		v, err := by.ask("TROUPE", "REMOVE", victim.name, "YES")
 		if bytes.Contains(v.Text, []byte("only when it is down")) {
 			return v.Format()
 		} else if err != nil || v.Kind == client.Error {

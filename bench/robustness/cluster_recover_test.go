@@ -164,7 +164,7 @@ func TestClusterRecoveredAtStart(t *testing.T) {
 		t.Errorf("%s keys with the two that are back, of %s", got, own)
 	}
 	for _, n := range c.nodes[:2] {
-		if aside, err := filepath.Glob(filepath.Join(n.dir, "data-given-up-*")); err != nil || len(aside) != 1 {
+		if aside, err := filepath.Glob(filepath.Join(n.dir, "data-set-aside-*")); err != nil || len(aside) != 1 {
 			t.Errorf("%s has moved aside %v, %v", n.name, aside, err)
 		}
 	}

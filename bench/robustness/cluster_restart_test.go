@@ -41,7 +41,7 @@ func TestClusterRestarts(t *testing.T) {
 	for _, copies := range []string{"1", "2"} {
 		t.Run(copies, func(t *testing.T) {
 			t.Parallel()
-			c := startWithDirs(t, 5, "--copies", copies)
+			c := startWithDirs(t, 5, "--replication-factor", copies)
 			c.await("five voters", func() string {
 				if st := c.nodes[0].view(); len(st.Voters) != 5 {
 					return fmt.Sprint(st.Voters)

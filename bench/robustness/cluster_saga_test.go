@@ -208,7 +208,7 @@ func countOf(tags []string, tag string) (n int) {
 func TestClusterSagasEndByThemselves(t *testing.T) {
 	t.Parallel()
 	seed := random(t)
-	c := startCluster(t, 3, "--copies", "1") // with more hardly any transaction fails
+	c := startCluster(t, 3, "--replication-factor", "1") // with more hardly any transaction fails
 	c.losesData = true
 	for round := range *crashes {
 		victim, others := c.leads()

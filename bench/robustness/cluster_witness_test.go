@@ -22,7 +22,7 @@ func witnessed(t *testing.T, flags ...string) (c *cluster, witness *node) {
 // lost that was acknowledged. Nobody notices when the witness itself is killed.
 func TestWitness(t *testing.T) {
 	t.Parallel()
-	c, witness := witnessed(t, "--copies", "2")
+	c, witness := witnessed(t, "--replication-factor", "2")
 	c.start(c.nodes...)
 	c.settle(c.nodes...)
 	c.inSync(c.nodes...)

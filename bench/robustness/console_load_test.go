@@ -121,7 +121,7 @@ func busyKeys(n *node) (keys []string) {
 // and ends with the word that the node may be switched off.
 func TestConsoleShowsWork(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 2, "--copies", "1", "--shards", "64") // so many moves take some seconds
+	c := startCluster(t, 2, "--replication-factor", "1", "--shards", "64") // so many moves take some seconds
 	a, b := c.nodes[0], c.nodes[1]
 	plant(a, "user:", 20_000, 100)
 	p := browse(t, a.page()+"#cluster")

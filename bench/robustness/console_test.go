@@ -20,7 +20,7 @@ import (
 func (n *node) page() string {
 	n.c.t.Helper()
 	var all []stats.Node
-	if err := json.Unmarshal([]byte(n.order("TROUPE", "FIGURES", "1", fmt.Sprint(time.Now().Unix()))), &all); err != nil {
+	if err := json.Unmarshal([]byte(n.order("TROUPE", "STATS", "1", fmt.Sprint(time.Now().Unix()))), &all); err != nil {
 		n.c.t.Fatal(err)
 	}
 	return fmt.Sprintf("http://%s:%d", n.host, all[0].ConsolePort)
@@ -29,7 +29,7 @@ func (n *node) page() string {
 // TestConsoleSaysWhatIsWrong: the page's first line is the answer, from any node, and a person needs to do nothing for it.
 func TestConsoleSaysWhatIsWrong(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, "--copies", "2")
+	c := startCluster(t, 3, "--replication-factor", "2")
 	a, b, victim := c.nodes[0], c.nodes[1], c.nodes[2]
 	a.order("SET", "k", "v")
 	p := browse(t, a.page())

@@ -10,7 +10,7 @@ import (
 // gives it up when the way is back. If the node dies before that, nothing is lost.
 func TestPartnerOutOfReach(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 4, "--insecure", "--copies", "2")
+	c := newCluster(t, 4, "--insecure", "--replication-factor", "2")
 	c.pass = "secret"
 	between := behindProxy(t, c)
 	c.start(c.nodes...)

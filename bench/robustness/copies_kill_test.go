@@ -19,7 +19,7 @@ var kills = flag.Int("kills", 4, "how many nodes TestCopiesOutliveKills kills, o
 // keptTwice starts a cluster of so many nodes that has so many keys, each with a copy, on disk.
 func keptTwice(t *testing.T, nodes, keys int, flags ...string) *cluster {
 	t.Helper()
-	c := newCluster(t, nodes, append([]string{"--copies", "2"}, flags...)...)
+	c := newCluster(t, nodes, append([]string{"--replication-factor", "2"}, flags...)...)
 	for _, n := range c.nodes {
 		n.dir = t.TempDir()
 	}
@@ -45,7 +45,7 @@ func (c *cluster) inSync(nodes ...*node) {
 // copied starts a cluster whose shards have two copies.
 func copied(t *testing.T, nodes int) *cluster {
 	t.Helper()
-	c := startCluster(t, nodes, "--copies", "2")
+	c := startCluster(t, nodes, "--replication-factor", "2")
 	c.inSync(c.nodes...)
 	return c
 }
@@ -121,7 +121,7 @@ var doubles = flag.Int("doubles", 1, "how often TestHeirDies kills two nodes")
 // has, later up to three seconds after the first. Nothing is lost.
 func TestHeirDies(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 5, "--copies", "3")
+	c := startCluster(t, 5, "--replication-factor", "3")
 	l := newAccount(t, c)
 	defer l.report()
 	for round := range *doubles {

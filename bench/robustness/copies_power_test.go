@@ -128,7 +128,7 @@ func (n *node) forgetUnsynced() {
 // marked waits until there is a moment to which the cluster can go back.
 func (c *cluster) marked() {
 	c.await("a mark", func() string {
-		if infoField(c.t, c.nodes[0].addr(), "troupe_marked") != "1" {
+		if infoField(c.t, c.nodes[0].addr(), "troupe_has_recovery_point") != "1" {
 			return "none"
 		}
 		return ""
@@ -211,7 +211,7 @@ func (c *cluster) goOnWithout(i int) {
 		if err == nil && memberOf(st, lost.name) == nil {
 			return ""
 		}
-		_, _ = c.nodes[0].ask("TROUPE", "FORGET", lost.name, "YES") // one of the two is refused
+		_, _ = c.nodes[0].ask("TROUPE", "REMOVE", lost.name, "YES") // one of the two is refused
 		_, _ = c.nodes[0].ask("TROUPE", "RECOVER", "YES")
 		return fmt.Sprint(st, err)
 	})

@@ -22,7 +22,7 @@ func TestReadsOfCopies(t *testing.T) {
 		}
 		return fmt.Sprint(at.Do(t.Context(), args...).Result())
 	}
-	count := func() string { return infoField(t, c.nodes[1].addr(), "troupe_reads_of_copies") }
+	count := func() string { return infoField(t, c.nodes[1].addr(), "troupe_replica_reads") }
 	for _, one := range []struct {
 		mode, write, read string
 		copy              bool

@@ -54,7 +54,7 @@ func TestDumpIsTakenOver(t *testing.T) {
 		if i == 0 {
 			continue
 		}
-		for _, other := range []string{"log", "node.json", "process.json"} { // as if only the file was brought here
+		for _, other := range []string{"log", "node.json", "incarnation.json"} { // as if only the file was brought here
 			if err := os.RemoveAll(filepath.Join(dir, other)); err != nil {
 				t.Fatal(err)
 			}

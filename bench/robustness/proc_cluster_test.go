@@ -132,8 +132,8 @@ func (c *cluster) start(nodes ...*node) {
 
 func (n *node) args() []string {
 	args := []string{
-		"--bind", n.host, "--port", strconv.Itoa(n.port), "--slots-port", strconv.Itoa(n.slots), "--gossip-port", strconv.Itoa(n.gossip), "--actor-port", strconv.Itoa(n.actor),
-		"--stream-port", strconv.Itoa(n.stream), "--cluster", n.c.name, "--name", n.name, "--join", strings.Join(n.c.join, ","),
+		"--bind", n.host, "--port", strconv.Itoa(n.port), "--cluster-mode-port", strconv.Itoa(n.slots), "--gossip-port", strconv.Itoa(n.gossip), "--actor-port", strconv.Itoa(n.actor),
+		"--peer-port", strconv.Itoa(n.stream), "--cluster", n.c.name, "--name", n.name, "--join", strings.Join(n.c.join, ","),
 		"--console-port", strconv.Itoa(n.console), "--log-level", "info",
 	}
 	if n.founds {

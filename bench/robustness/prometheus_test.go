@@ -192,6 +192,6 @@ func ownDashboardAndRules(c *cluster, p *prometheus) {
 	c.nodes[1].kill()
 	c.nodes[2].kill()
 	found(`ALERTS{alertname="TroupeAlert",name="no_quorum",severity="critical",alertstate="firing"}`)
-	found(`ALERTS{alertname="TroupeNodeSilent"}`)
-	found(`ALERTS{alertname="TroupeKeysNotServed"}`)
+	found(`ALERTS{alertname="TroupeNodeDown"}`)
+	found(`ALERTS{alertname="TroupeKeysUnavailable"}`)
 }

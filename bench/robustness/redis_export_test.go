@@ -94,7 +94,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	first.order("TROUPE", "MOVE", "0", to.name)
 	auditUntil(synced, 2)
 	c.await("copies of all shards", func() string {
-		if len(first.view().Moves) > 0 || infoField(t, first.addr(), "troupe_copies_in_sync") != "2" {
+		if len(first.view().Moves) > 0 || infoField(t, first.addr(), "troupe_replicas_in_sync") != "2" {
 			return "not yet"
 		}
 		return ""

@@ -154,7 +154,7 @@ func TestImportingNodeDies(t *testing.T) {
 	must(t, source, "SET", "k", "1")
 	replicate(t, dies.addr(), source)
 	awaitField(t, other, "master_link_status", "up")
-	awaitField(t, other, "troupe_copies_in_sync", "2")
+	awaitField(t, other, "troupe_replicas_in_sync", "2")
 	dies.kill()
 	awaitField(t, other, "master_link_status", "down")
 	troupeImport(t, other, 1, "stands still", "status")

@@ -61,7 +61,7 @@ func newRealCatalog(w *World) *realCatalog {
 	c := &realCatalog{w: w, state: catalog.New(), members: map[uint64][]catalog.Member{}}
 	apply := func(e *catalog.Entry) catalog.Result { return c.state.Apply(c.state.Applied()+1, e.Encode()) }
 	bootstrap := catalog.NewBootstrap(memberID(0), "sim", w.o.Setup.shards, w.nodes[1].p.describe(), w.now,
-		"copies", fmt.Sprint(w.o.replicationFactor()), "replace-after", replaceAfter)
+		"replication-factor", fmt.Sprint(w.o.replicationFactor()), "replace-after", replaceAfter)
 	apply(bootstrap)
 	for _, n := range w.nodes[2:] {
 		apply(catalog.NewJoin(n.p.describe(), nil, w.now))

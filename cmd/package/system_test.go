@@ -55,7 +55,7 @@ func TestDeb(t *testing.T) {
 	output(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unitFile)
 
 	here := strings.NewReplacer(" /", " "+dir+"/", "\nport 6379", fmt.Sprintf("\nport %s\nconsole-port %s\ncluster deb-%[1]s\n"+
-		"slots-port 0\ngossip-port 0\nactor-port 0\nstream-port 0", ports[0], ports[1]))
+		"cluster-mode-port 0\ngossip-port 0\nactor-port 0\npeer-port 0", ports[0], ports[1]))
 	// The package's script generates the secret. Here it leaves systemd alone, and the file with the current user.
 	script := strings.NewReplacer("=/etc", "="+dir+"/etc", "/run/systemd", dir+"/run/systemd", "troupe:troupe", fmt.Sprint(os.Geteuid()))
 	output(t, "sh", "-c", script.Replace(output(t, "dpkg-deb", "--info", file, "postinst")))
@@ -147,7 +147,7 @@ func TestImage(t *testing.T) {
 	for run := range int64(2) {
 		node := start(t, &exec.Cmd{
 			Path: c.Entrypoint[0], Args: append(c.Entrypoint, "--bind=127.0.0.1", "--port="+port, "--cluster=image-"+port,
-				"--slots-port=0", "--console-port=0", "--gossip-port=0", "--actor-port=0", "--stream-port=0"), Env: c.Env, Dir: c.WorkingDir,
+				"--cluster-mode-port=0", "--console-port=0", "--gossip-port=0", "--actor-port=0", "--peer-port=0"), Env: c.Env, Dir: c.WorkingDir,
 			SysProcAttr: &syscall.SysProcAttr{Chroot: dir, Credential: &user},
 		})
 		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: patience})

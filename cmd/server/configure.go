@@ -37,7 +37,7 @@ func (g *Gateway) configure(cfg *Config, loops int) error {
 	initial := map[string]string{
 		"bind":                 cfg.Bind,
 		"port":                 strconv.Itoa(g.listeners.Port),
-		"slots-port":           strconv.Itoa(g.listeners.clusterModeAddr.Port),
+		"cluster-mode-port":    strconv.Itoa(g.listeners.clusterModeAddr.Port),
 		"tcp-backlog":          strconv.Itoa(listenBacklog()),
 		"io-threads":           strconv.Itoa(loops),
 		"maxclients":           strconv.FormatInt(clients, 10),

@@ -23,7 +23,7 @@ func copies(t testing.TB, nodes []*server.Gateway, n int) {
 	catalog := nodes[0].Server.Cluster.(interface {
 		SetSettings(ctx context.Context, pairs ...string) error
 	})
-	if err := catalog.SetSettings(t.Context(), "copies", fmt.Sprint(n)); err != nil {
+	if err := catalog.SetSettings(t.Context(), "replication-factor", fmt.Sprint(n)); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "each node has its copies", func() bool {
@@ -121,13 +121,13 @@ func TestCopiesNeedRoom(t *testing.T) {
 	copied := func(n topology.MemberNumber) bool {
 		return nodes[0].Node.Env.Topology.Load().Member(n).InSync[0].Member != 0
 	}
-	expect(t, c, "OK", "CONFIG", "SET", "copies", 1, "maxmemory", partner.Used()+160*mb)
+	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1, "maxmemory", partner.Used()+160*mb)
 	eventually(t, "there are no copies", func() bool { return !copied(d.Self) && !copied(next) })
 	for i := range 100 {
 		write(d.Self, i)
 		write(next, i)
 	}
-	expect(t, c, "OK", "CONFIG", "SET", "copies", 2)
+	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 2)
 	eventually(t, "the partner's own copy is made", func() bool { return copied(next) })
 	if copied(d.Self) || partner.Replicas.Load() > mb {
 		t.Fatalf("a copy of %d bytes is made where there is no room", partner.Replicas.Load())

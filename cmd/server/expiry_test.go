@@ -38,7 +38,7 @@ func TestCopiesAreFreed(t *testing.T) {
 		}
 		expect(t, clients[0], "OK", words...)
 	}
-	eventually(t, "a copy", func() bool { return info(t, clients[0], "troupe_copies_used") > much })
+	eventually(t, "a copy", func() bool { return info(t, clients[0], "troupe_replica_memory") > much })
 	expect(t, clients[0], "OK", "FLUSHALL")
-	eventually(t, "an empty copy", func() bool { return info(t, clients[0], "troupe_copies_used") < much/100 })
+	eventually(t, "an empty copy", func() bool { return info(t, clients[0], "troupe_replica_memory") < much/100 })
 }

@@ -107,7 +107,7 @@ func (c *Config) Validate() error {
 	case c.Port < 0 || c.Port > 65535:
 		return fmt.Errorf("--port %d: a port is a number from 0 (any free one) to 65535", c.Port)
 	case c.ClusterModePort < 0 || c.ClusterModePort > 65535:
-		return fmt.Errorf("--slots-port %d: a port is a number from 0 (any free one) to 65535", c.ClusterModePort)
+		return fmt.Errorf("--cluster-mode-port %d: a port is a number from 0 (any free one) to 65535", c.ClusterModePort)
 	case c.Shards < 1 || c.Shards > maxShards:
 		return fmt.Errorf("--shards %d: give a number from 1 to %d", c.Shards, maxShards)
 	case c.MaxClients < 1 || c.MaxClients > maxMaxClients:

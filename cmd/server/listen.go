@@ -85,7 +85,7 @@ func (l *listeners) listen(cfg *Config) (err error) {
 		}
 	}
 	if cfg.ClusterModePort != 0 || needsClusterModePort {
-		l.clusterModeAddr, err = l.open(listener{tls: l.ClusterModeTLS, clusterMode: true}, "slots-port", cfg.ClusterModePort, false)
+		l.clusterModeAddr, err = l.open(listener{tls: l.ClusterModeTLS, clusterMode: true}, "cluster-mode-port", cfg.ClusterModePort, false)
 	}
 	return err
 }

@@ -150,7 +150,7 @@ func (g *Gateway) joinCluster(ctx context.Context, cfg *Config) error {
 // founding are the settings of a cluster that the node founds, beyond what the node itself was started with.
 func initialSettings(cfg *Config) (pairs []string) {
 	if n := cfg.Cluster.ReplicationFactor; n != 0 {
-		pairs = append(pairs, "copies", strconv.Itoa(n))
+		pairs = append(pairs, "replication-factor", strconv.Itoa(n))
 	}
 	for _, name := range config.CatalogOnly {
 		if value, given := cfg.Settings[name]; given {
@@ -214,7 +214,7 @@ func joinError(err error) error {
 func listenError(bind string, c *ClusterConfig, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("port %d is taken: give another one with --stream-port", c.PeerPort)
+		return fmt.Errorf("port %d is taken: give another one with --peer-port", c.PeerPort)
 	case errors.Is(err, syscall.EADDRNOTAVAIL) && bind == c.Host:
 		return fmt.Errorf("%s is no address of this machine: if others reach it at that one, give its own with --bind, or --bind 0.0.0.0", bind)
 	}
@@ -248,8 +248,8 @@ func (m *member) run() {
 
 // compare tells whoever has started the node if the cluster keeps another number of copies.
 func (m *member) warnConfigMismatch() {
-	if actual := m.g.Server.Config.Value("copies"); m.replicationFactor != 0 && strconv.Itoa(m.replicationFactor) != actual {
-		m.g.log.Warn("--copies counts where a cluster is founded: CONFIG SET copies changes it in this one", "copies", actual)
+	if actual := m.g.Server.Config.Value("replication-factor"); m.replicationFactor != 0 && strconv.Itoa(m.replicationFactor) != actual {
+		m.g.log.Warn("--replication-factor counts where a cluster is founded: CONFIG SET replication-factor changes it in this one", "replication_factor", actual)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 // two differ by a round number, so neither do those of nodes at 7000 and 8000. They are small, so client ports up to
 // 23636 stay clear of Sentinel's 26379, and those up to 30025 stay below Linux's ephemeral ports.
 var portOffsets = map[string]int{
-	"slots-port": 1200, "gossip-port": 1567, "actor-port": 2230, "stream-port": 2350, "console-port": 2742,
+	"cluster-mode-port": 1200, "gossip-port": 1567, "actor-port": 2230, "peer-port": 2350, "console-port": 2742,
 }
 
 // DerivedPort returns the default value of a port flag for a node with the given client port.
@@ -28,12 +28,12 @@ func DerivedPort(flag string, clientPort int) int { return clientPort + portOffs
 func (l *listeners) derivePorts(cfg *Config, needsClusterModePort bool) error {
 	ports := map[string]*int{"console-port": &cfg.Console.Port}
 	if needsClusterModePort {
-		ports["slots-port"] = &cfg.ClusterModePort
+		ports["cluster-mode-port"] = &cfg.ClusterModePort
 	}
 	if cfg.Cluster != nil && !cfg.Cluster.Isolated { // Nobody needs to know the inner ports of an isolated node.
 		c := *cfg.Cluster // The caller's copy stays as it is.
 		cfg.Cluster = &c
-		ports["gossip-port"], ports["actor-port"], ports["stream-port"] = &c.GossipPort, &c.ActorPort, &c.PeerPort
+		ports["gossip-port"], ports["actor-port"], ports["peer-port"] = &c.GossipPort, &c.ActorPort, &c.PeerPort
 	}
 	for _, flag := range cfg.DerivedPorts {
 		if ports[flag] == nil {

@@ -26,7 +26,7 @@ func (w *told) Write(line []byte) (int, error) {
 func unloadedSnapshot(t *testing.T, c *redis.Client) string {
 	t.Helper()
 	var nodes []stats.Node
-	text, err := c.Do(t.Context(), "TROUPE", "FIGURES", "1", "0").Text()
+	text, err := c.Do(t.Context(), "TROUPE", "STATS", "1", "0").Text()
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &nodes)
 	}

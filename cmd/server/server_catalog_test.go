@@ -246,7 +246,7 @@ func TestNodesThatDoNotAnswer(t *testing.T) {
 		}
 	}
 	expect(t, clients[0], "0", "CLIENT", "UNBLOCK", elsewhere)
-	if got := do(t, clients[0], "INFO", "cluster_totals"); !strings.Contains(got, "cluster_nodes_counted:3\r\ncluster_nodes_silent:1\r\n") {
+	if got := do(t, clients[0], "INFO", "cluster_totals"); !strings.Contains(got, "cluster_nodes_counted:3\r\ncluster_nodes_unresponsive:1\r\n") {
 		t.Error(got)
 	}
 	follow(func(d *topology.Topology) {

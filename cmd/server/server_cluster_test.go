@@ -277,7 +277,7 @@ func TestInfoOfTheCluster(t *testing.T) {
 				return got["cluster_total_connections_received"] == "3"
 			})
 			for name, want := range map[string]string{
-				"cluster_nodes": "3", "cluster_nodes_counted": "3", "cluster_nodes_silent": "0", "cluster_nodes_down": "0",
+				"cluster_nodes": "3", "cluster_nodes_counted": "3", "cluster_nodes_unresponsive": "0", "cluster_nodes_down": "0",
 				"cluster_keys": "90", "cluster_expires": "0", "cluster_connected_clients": "3", "cluster_shards": "16", "cluster_shards_down": "0",
 			} {
 				if got[name] != want {

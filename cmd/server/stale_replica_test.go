@@ -147,7 +147,7 @@ func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 
 func (c *observedCluster) forget(i, dead int) {
 	eventually(c.t, "the node to be removed", func() bool {
-		return c.clients[i].Do(c.t.Context(), "TROUPE", "FORGET", c.configs[dead].Cluster.Name, "YES").Err() == nil
+		return c.clients[i].Do(c.t.Context(), "TROUPE", "REMOVE", c.configs[dead].Cluster.Name, "YES").Err() == nil
 	})
 }
 

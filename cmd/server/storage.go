@@ -61,9 +61,9 @@ const (
 	// dataDir is the folder in a node's --dir with the data of its shards.
 	dataDir = "data"
 	// copiesDir is that with its copies of other nodes' shards.
-	replicasDir = "copies"
+	replicasDir = "replicas"
 	// setAsideDir begins the name that dataDir gets when the cluster has given up the data.
-	setAsidePrefix = "data-given-up-"
+	setAsidePrefix = "data-set-aside-"
 )
 
 // delayVariable makes a node have a log that is safe only so long after each change, as if

@@ -83,10 +83,10 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	nodes, _ = maxIdleChunks(t, configs[2:])
 	defer nodes[0].Stop()
 	eventually(t, "the removal of the old data", func() bool {
-		left, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-given-up-*"))
+		left, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-set-aside-*"))
 		return len(left) == 0
 	})
-	if !strings.Contains(said.text(), "data-given-up-") {
+	if !strings.Contains(said.text(), "data-set-aside-") {
 		t.Errorf("no data was set aside: %s", said.text())
 	}
 }
@@ -95,7 +95,7 @@ func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 	t.Parallel()
 	configs, dir := founders(t, 1), t.TempDir()
 	configs[0].Cluster.Dir = dir
-	aside := func(i int) string { return filepath.Join(dir, fmt.Sprint("data-given-up-", i)) }
+	aside := func(i int) string { return filepath.Join(dir, fmt.Sprint("data-set-aside-", i)) }
 	for i := range 4 {
 		identity, at := filepath.Join(aside(i), "identity"), time.Unix(int64(1+i), 0)
 		if err := errors.Join(os.Mkdir(aside(i), 0o700), os.WriteFile(identity, nil, 0o600), os.Chtimes(identity, at, at)); err != nil {
@@ -108,7 +108,7 @@ func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 		return err != nil
 	})
 	nodes[0].Stop()
-	if left, _ := filepath.Glob(filepath.Join(dir, "data-given-up-*")); !slices.Equal(left, []string{aside(2), aside(3)}) {
+	if left, _ := filepath.Glob(filepath.Join(dir, "data-set-aside-*")); !slices.Equal(left, []string{aside(2), aside(3)}) {
 		t.Errorf("left: %v", left)
 	}
 }

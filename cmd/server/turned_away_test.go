@@ -36,7 +36,7 @@ func TestTurnedAway(t *testing.T) {
 	c := clients[0]
 	st := status(t, c)
 	n := st.Node(st.Self)
-	fields := []string{"troupe_stream_port_refused", "troupe_gossip_port_bad_input", "troupe_actor_port_refused"}
+	fields := []string{"troupe_peer_port_refused", "troupe_gossip_port_bad_input", "troupe_actor_port_refused"}
 	for i, port := range []int{n.PeerPort, n.GossipPort, n.ActorPort} {
 		if got := infoNumber(t, c, fields[i]); got != 0 {
 			t.Errorf("%s:%d at first", fields[i], got)

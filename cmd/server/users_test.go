@@ -311,7 +311,7 @@ func TestConsoleHidesForeignKeys(t *testing.T) {
 	for _, line := range []string{
 		"RANDOMKEY", "SLOWLOG GET 100", fmt.Sprint("CLUSTER GETKEYSINSLOT ", slot.Of([]byte("bank:1")), " 10"),
 		`EVAL "return redis.call('KEYS', '*')" 0`, `EVAL_RO "return redis.call('RANDOMKEY')" 1 shop:1`,
-		"ACL LIST", "ACL GETUSER other", "ACL LOG", "TROUPE FIGURES 1 0 NAMES", "HOTKEYS GET", "CLIENT LIST",
+		"ACL LIST", "ACL GETUSER other", "ACL LOG", "TROUPE STATS 1 0 NAMES", "HOTKEYS GET", "CLIENT LIST",
 	} {
 		order := fmt.Sprintf(`{"line":%q,"unlocked":true}`, line)
 		if _, text := fetch(t, "POST", base+"/run", order, "Authorization", "Bearer "+in.Token); strings.Contains(text, "bank") {

@@ -99,8 +99,8 @@ func configureLaunch(cfg *load.Config) error {
 	}
 	cfg.Launch = target.Launch{
 		Program: program,
-		Args: []string{"node", "--port={port}", "--gossip-port={gossip-port}", "--actor-port={actor-port}", "--stream-port={stream-port}",
-			"--slots-port=0", "--console-port=0", "--join={join}", "--bootstrap-expect={nodes}", "--dir={dir}"},
+		Args: []string{"node", "--port={port}", "--gossip-port={gossip-port}", "--actor-port={actor-port}", "--peer-port={peer-port}",
+			"--cluster-mode-port=0", "--console-port=0", "--join={join}", "--bootstrap-expect={nodes}", "--dir={dir}"},
 	}
 	return nil
 }

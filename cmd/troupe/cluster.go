@@ -127,7 +127,7 @@ func previewRebalance(node *nodeClient, out io.Writer) error {
 func removeCommand(node *nodeClient) *cobra.Command {
 	var confirmer confirmation
 	cmd := &cobra.Command{
-		Use:   "forget NODE",
+		Use:   "remove NODE",
 		Short: "Remove a node that is down, and give up the data that only it had",
 		Long: "Removes a node that is down. The shards that it had open on the others: from a copy on one of their disks, else\n" +
 			"from a stale replica, else empty. Then it says how many keys are lost and asks before that.\nA node that is up is not forgotten but drained.",
@@ -146,7 +146,7 @@ func removeNode(c *cobra.Command, node *nodeClient, nodeArg string, confirmer *c
 	if err != nil {
 		return err
 	}
-	args := []string{"TROUPE", "FORGET", nodeArg}
+	args := []string{"TROUPE", "REMOVE", nodeArg}
 	n := findNode(st, nodeArg)
 	if n != nil {
 		args[2] = n.ID // which stays its own, whatever else changes
@@ -250,7 +250,7 @@ func drain(ctx context.Context, node *nodeClient, nodeArg string, out io.Writer)
 			return p.finish(nil, "The node has left the cluster.")
 		case n.State == "down":
 			return p.finish(fmt.Errorf("node %s went down with %d shards still on it: start it again, or give them up with "+
-				"`troupe cluster forget %[1]s`", nodeName(n), n.Shards))
+				"`troupe cluster remove %[1]s`", nodeName(n), n.Shards))
 		case st.Drained(n):
 			return p.finish(nil, fmt.Sprintf("Node %s is empty: it can be stopped now, and nothing is lost.", nodeName(n)))
 		}

@@ -27,9 +27,9 @@ func allServed(st *session.ClusterStatus) bool {
 // lately is for how many seconds figures are asked for.
 const statsWindowSeconds = 4
 
-// figuresOf returns what the nodes have done lately. more are further words of TROUPE FIGURES.
+// figuresOf returns what the nodes have done lately. more are further words of TROUPE STATS.
 func fetchStats(node *nodeClient, now time.Time, extraArgs ...string) (nodes []stats.Node, err error) {
-	text, err := node.call(append([]string{"TROUPE", "FIGURES", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
+	text, err := node.call(append([]string{"TROUPE", "STATS", "1", fmt.Sprint(now.Unix() - statsWindowSeconds)}, extraArgs...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ func recoverCluster(c *cobra.Command, node *nodeClient, confirmer *confirmation)
 	m := st.Missing
 	if m == nil {
 		return errors.New("this node is in touch with most of the cluster, so there is nothing to recover: " +
-			"a node that is down for good is removed with `troupe cluster forget NODE`")
+			"a node that is down for good is removed with `troupe cluster remove NODE`")
 	}
 	if err := confirmer.confirm(c, fmt.Sprintf("Missing: %s, with %s and %s that only they had.\n"+
 		"If the cluster goes on without them these keys are lost for good, even if they come back.",

@@ -53,7 +53,7 @@ func threeNodes() *session.ClusterStatus {
 
 const statusOfThree = `1 of 4 shards do not answer.
 node-3 stopped answering 5 min ago. Its keys were only there.
-Go on without them: ` + "`troupe cluster forget node-3`" + `.
+Go on without them: ` + "`troupe cluster remove node-3`" + `.
 
 NODE    ADDRESS        ZONE  SHARDS  KEYS       STATE
 node-1  10.0.0.1:6379  b     2       1 234 567  up, answers

@@ -179,7 +179,7 @@ func ignoredSettings(flags *pflag.FlagSet, cfg *server.Config) (notes []string) 
 // overruled returns a line for each setting that was given and for which the cluster has another value.
 func overriddenSettings(flags *pflag.FlagSet, g *server.Gateway) (notes []string) {
 	for _, c := range g.Server.Config.Changes() {
-		if f := flags.Lookup(c.Name); f.Changed && c.Name != "copies" { // the node tells of that one itself
+		if f := flags.Lookup(c.Name); f.Changed && c.Name != "replication-factor" { // the node tells of that one itself
 			notes = append(notes, flagOrigin(f)+" has no effect: the cluster has another value, which CONFIG SET changes")
 		}
 	}

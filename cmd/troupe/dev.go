@@ -22,7 +22,7 @@ const maxDevNodes = 32
 
 // devFlags are those that `troupe dev` gives each node a value of its own for, as
 // far as a node has them.
-var devFlags = []string{"port", "gossip-port", "actor-port", "stream-port", "join", "bootstrap-expect", "dir", "name", "slots-port"}
+var devFlags = []string{"port", "gossip-port", "actor-port", "peer-port", "join", "bootstrap-expect", "dir", "name", "cluster-mode-port"}
 
 // devCommand is `troupe dev`: all nodes of a cluster as children of one process.
 func devCommand() *cobra.Command {
@@ -47,8 +47,8 @@ func devCommand() *cobra.Command {
 				defer os.RemoveAll(made)
 				dir = made
 			}
-			if !c.Flags().Changed("slots-port") {
-				clusterModePort = server.DerivedPort("slots-port", port)
+			if !c.Flags().Changed("cluster-mode-port") {
+				clusterModePort = server.DerivedPort("cluster-mode-port", port)
 			}
 			d, err := newDevCluster(c, node.Flags(), nodes, port, clusterModePort, dir)
 			if err != nil {
@@ -61,10 +61,10 @@ func devCommand() *cobra.Command {
 	f.SortFlags = false
 	f.IntVar(&nodes, "nodes", 3, "how many nodes")
 	f.IntVar(&port, "port", 6379, "`port` of the first node; the others take the ports after it")
-	f.IntVar(&clusterModePort, "slots-port", 0, "`port` of the first node for clients that are made for a Redis Cluster; the others take the ports "+
+	f.IntVar(&clusterModePort, "cluster-mode-port", 0, "`port` of the first node for clients that are made for a Redis Cluster; the others take the ports "+
 		"after it; the default is --port + 1200; 0: any free ones")
 	f.StringVar(&dir, "dir", "", "`folder` for what the nodes keep; none: a temporary one that goes with them")
-	setSection(f, "Clients", "port", "slots-port")
+	setSection(f, "Clients", "port", "cluster-mode-port")
 	setSection(f, "Cluster", "nodes", "dir")
 	node.Flags().VisitAll(func(flag *pflag.Flag) {
 		if f.Lookup(flag.Name) == nil && !isDevFlag(flag.Name) && !blocksDevAccess(flag) {
@@ -100,11 +100,11 @@ func newDevCluster(c *cobra.Command, node *pflag.FlagSet, nodes, port, clusterMo
 		return nil, err
 	}
 	if clusterModePort != 0 {
-		if err := checkPorts("slots-port", clusterModePort, nodes); err != nil {
+		if err := checkPorts("cluster-mode-port", clusterModePort, nodes); err != nil {
 			return nil, err
 		}
 	}
-	internalPorts, err := freePorts(4 * nodes) // three for each node to reach the others, and --slots-port if it is not given
+	internalPorts, err := freePorts(4 * nodes) // three for each node to reach the others, and --cluster-mode-port if it is not given
 	if err != nil {
 		return nil, err
 	}

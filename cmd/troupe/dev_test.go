@@ -173,7 +173,7 @@ func TestDevTellsNodes(t *testing.T) {
 	if err := node.Flags().Parse([]string{"--shards", "8", "--requirepass", "a b"}); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"gossip-port", "actor-port", "stream-port", "join", "bootstrap-expect", "dir", "name"} {
+	for _, name := range []string{"gossip-port", "actor-port", "peer-port", "join", "bootstrap-expect", "dir", "name"} {
 		if node.Flags().Lookup(name) == nil {
 			node.Flags().String(name, "", "")
 		}
@@ -187,7 +187,7 @@ func TestDevTellsNodes(t *testing.T) {
 		args := c.cmd.Args
 		line := strings.Join(args[1:], " ")
 		join := regexp.MustCompile(`--join=(127\.0\.0\.1:\d+,127\.0\.0\.1:\d+) `).FindStringSubmatch(line)
-		gossip := regexp.MustCompile(`--gossip-port=(\d+) --actor-port=\d+ --stream-port=\d+ `).FindStringSubmatch(line)
+		gossip := regexp.MustCompile(`--gossip-port=(\d+) --actor-port=\d+ --peer-port=\d+ `).FindStringSubmatch(line)
 		if join == nil || gossip == nil || !strings.Contains(join[1], ":"+gossip[1]) {
 			t.Errorf("%s is told: %s", c.name, line)
 			continue

@@ -25,7 +25,7 @@ func TestMisuse(t *testing.T) {
 		{"clutser status", "unknown command clutser: did you mean `troupe cluster`?"},
 		{"cluster statsu", "unknown command statsu: did you mean `troupe cluster status`?"},
 		{"cluster status now", "now: status takes flags only"},
-		{"cluster forget", "forget: give NODE"},
+		{"cluster remove", "remove: give NODE"},
 		{"cluster move 3", "move: give SHARD NODE"},
 		{"redis.conf --save 60 1", "1: give one file, and put a flag's value in quotes"},
 		{"--port", "--port: its port is missing"},

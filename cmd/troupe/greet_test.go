@@ -14,7 +14,7 @@ func TestGreeting(t *testing.T) {
 	var out buffer
 	ended := make(chan error, 1)
 	go func() {
-		ended <- commandTo(ctx, &out, "--isolated", "--bind", "0.0.0.0", "--port", ports[0], "--slots-port", ports[1])
+		ended <- commandTo(ctx, &out, "--isolated", "--bind", "0.0.0.0", "--port", ports[0], "--cluster-mode-port", ports[1])
 	}()
 	out.await(t, "Troupe listens on 0.0.0.0:"+ports[0]+" with 16 shards.\n")
 	out.await(t, "redis-cli -h 127.0.0.1 -p "+ports[0]+"\n")

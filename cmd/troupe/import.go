@@ -151,7 +151,7 @@ func (m *importRun) confirmReplace(c *cobra.Command, confirmer *confirmation) er
 }
 
 func (m *importRun) fromServer(source string, confirm func() error) error {
-	st, err := m.call("LOOK", source)
+	st, err := m.call("INSPECT", source)
 	if err != nil {
 		return err
 	}

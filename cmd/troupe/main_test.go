@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	}
 	os.Setenv(envName("save"), noSave) // for all nodes of these tests, also those in other processes
 	// The ports that are derived from a random client port may belong to another test.
-	os.Setenv(envName("slots-port"), "0")
+	os.Setenv(envName("cluster-mode-port"), "0")
 	os.Setenv(envName("console-port"), "0")
 	home, err := useTemporaryHome()
 	if err != nil {

@@ -38,18 +38,18 @@ func (m *memberFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&m.Zone, "zone", "", "where the node is, a `name` of a rack or a data centre; shards are spread over zones")
 	f.IntVar(&m.shards, "shards", server.DefaultShards, "`number` of shards of a cluster that this node founds, 1 to 1024; it never changes\n"+
 		"no more nodes than that can have keys; with --bootstrap-expect the default is at least four for each node")
-	f.IntVar(&m.ReplicationFactor, "copies", 0, fmt.Sprintf("`number` of nodes that keep each key, 1 to %d, in a cluster that this node founds (%d)\n"+
-		"CONFIG SET copies changes it", topology.MaxReplicationFactor, topology.DefaultReplicationFactor))
+	f.IntVar(&m.ReplicationFactor, "replication-factor", 0, fmt.Sprintf("`number` of nodes that keep each key, 1 to %d, in a cluster that this node founds (%d)\n"+
+		"CONFIG SET replication-factor changes it", topology.MaxReplicationFactor, topology.DefaultReplicationFactor))
 	f.BoolVar(&m.Witness, "witness", false, "keep no keys, and vote\nwith a witness on any third machine either of two nodes may die, and the "+
 		"other one serves all keys; it takes about 15 MB, and forwards what clients ask it for, as any node does")
 	f.BoolVar(&m.isolated, "isolated", false, "run as a standalone node: join no cluster, and let no node join")
-	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "copies", "witness", "isolated")
+	setSection(f, "Cluster", "cluster", "join", "bootstrap-expect", "name", "zone", "dir", "shards", "replication-factor", "witness", "isolated")
 
 	f.StringVar(&m.Host, "advertise", "", "`address` at which others reach this node\nother nodes, and clients; without it the first of --bind")
 	f.IntVar(&m.GossipPort, "gossip-port", 0, "`port` of gossip, UDP and TCP (--port + 1567, so 7946)")
 	f.IntVar(&m.ActorPort, "actor-port", 0, "`port` of messages that steer the cluster (--port + 2230, so 8609)")
-	f.IntVar(&m.PeerPort, "stream-port", 0, "`port` of data between nodes (--port + 2350, so 8729)")
-	setSection(f, "Addresses between nodes", "advertise", "gossip-port", "actor-port", "stream-port")
+	f.IntVar(&m.PeerPort, "peer-port", 0, "`port` of data between nodes (--port + 2350, so 8729)")
+	setSection(f, "Addresses between nodes", "advertise", "gossip-port", "actor-port", "peer-port")
 
 	f.StringVar(&m.secretFile, "cluster-secret-file", "", "`file` with the secret that all nodes of the cluster share\n"+
 		"only its owner may have access. The default is ~/.troupe/cluster.secret, which is created on first use; "+

@@ -21,7 +21,7 @@ func (m *memberFlags) checkIsolated() error {
 		return errors.New("--isolated: leave out --witness, which is for the nodes of a cluster, or --isolated")
 	}
 	if m.ReplicationFactor > 1 {
-		return errors.New("--isolated: leave out --copies, which are at other nodes, or --isolated")
+		return errors.New("--isolated: leave out --replication-factor, which are at other nodes, or --isolated")
 	}
 	return nil
 }
@@ -29,7 +29,7 @@ func (m *memberFlags) checkIsolated() error {
 // check tells which flags do not go together, or have a value that cannot be.
 func (m *memberFlags) check() error {
 	if m.ReplicationFactor < 0 || m.ReplicationFactor > topology.MaxReplicationFactor {
-		return fmt.Errorf("--copies %d: give a number from 1 to %d", m.ReplicationFactor, topology.MaxReplicationFactor)
+		return fmt.Errorf("--replication-factor %d: give a number from 1 to %d", m.ReplicationFactor, topology.MaxReplicationFactor)
 	}
 	for _, n := range []struct{ flag, name string }{{"name", m.Name}, {"cluster", m.Cluster}, {"zone", m.Zone}} {
 		if n.name != "" && !membership.IsValidName(n.name) {
@@ -42,7 +42,7 @@ func (m *memberFlags) check() error {
 	for _, p := range []struct {
 		flag string
 		port int
-	}{{"gossip-port", m.GossipPort}, {"actor-port", m.ActorPort}, {"stream-port", m.PeerPort}} {
+	}{{"gossip-port", m.GossipPort}, {"actor-port", m.ActorPort}, {"peer-port", m.PeerPort}} {
 		if p.port < 0 || p.port > 65535 {
 			return fmt.Errorf("--%s %d: a port is a number from 1 to 65535, or 0 for one that is free", p.flag, p.port)
 		}

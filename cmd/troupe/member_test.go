@@ -45,26 +45,26 @@ func TestStartupTells(t *testing.T) {
 // TestNodeFlags: what does not go together is said before anything is started.
 func TestNodeFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"--bootstrap-expect 3":                                "give --join, too",
-		"--isolated --join 10.0.0.1":                          "leave out --join",
-		"--gossip-port 70000":                                 "--gossip-port 70000: a port is a number",
-		"--bind 0.0.0.0 --join 10.0.0.1":                      "give --advertise",
-		"--bind 203.0.113.1":                                  "--bind 203.0.113.1: this machine has no such address",
-		"--bind nosuchhost.invalid":                           "--bind nosuchhost.invalid: no address is known by this name",
-		"--bind 127.0.0.1,192.0.2.1":                          "--bind 192.0.2.1: this machine has no such address",
-		"--advertise 192.0.2.1":                               "need --tls-cert",
-		"--cluster-secret short":                              "--cluster-secret: a cluster secret must have 16 to",
-		"--cluster-secret-file nowhere":                       "nowhere: no such file",
-		"--tls-cert nowhere":                                  "--tls-cert nowhere: no such file",
-		"--tls-cert member_test.go":                           "--tls-key is missing",
-		"--name my,node":                                      "--name my,node: give 1 to 64 letters",
-		"--zone a/b":                                          "--zone a/b: give 1 to 64 letters",
-		"--dir member_test.go":                                "--dir member_test.go: ",
-		"--advertise nosuchhost.invalid --insecure":           "--advertise nosuchhost.invalid: no address is known",
-		"--isolated --port " + taken(t):                       "this port is taken: give another one, or leave --port out",
-		"--shards 0":                                          "--shards 0: give a number from 1 to",
-		"--port 0 --insecure --advertise 192.0.2.1":           "192.0.2.1 is no address of this machine",
-		"--port 0 --join 127.0.0.1 --stream-port " + taken(t): "give another one with --stream-port",
+		"--bootstrap-expect 3":                              "give --join, too",
+		"--isolated --join 10.0.0.1":                        "leave out --join",
+		"--gossip-port 70000":                               "--gossip-port 70000: a port is a number",
+		"--bind 0.0.0.0 --join 10.0.0.1":                    "give --advertise",
+		"--bind 203.0.113.1":                                "--bind 203.0.113.1: this machine has no such address",
+		"--bind nosuchhost.invalid":                         "--bind nosuchhost.invalid: no address is known by this name",
+		"--bind 127.0.0.1,192.0.2.1":                        "--bind 192.0.2.1: this machine has no such address",
+		"--advertise 192.0.2.1":                             "need --tls-cert",
+		"--cluster-secret short":                            "--cluster-secret: a cluster secret must have 16 to",
+		"--cluster-secret-file nowhere":                     "nowhere: no such file",
+		"--tls-cert nowhere":                                "--tls-cert nowhere: no such file",
+		"--tls-cert member_test.go":                         "--tls-key is missing",
+		"--name my,node":                                    "--name my,node: give 1 to 64 letters",
+		"--zone a/b":                                        "--zone a/b: give 1 to 64 letters",
+		"--dir member_test.go":                              "--dir member_test.go: ",
+		"--advertise nosuchhost.invalid --insecure":         "--advertise nosuchhost.invalid: no address is known",
+		"--isolated --port " + taken(t):                     "this port is taken: give another one, or leave --port out",
+		"--shards 0":                                        "--shards 0: give a number from 1 to",
+		"--port 0 --insecure --advertise 192.0.2.1":         "192.0.2.1 is no address of this machine",
+		"--port 0 --join 127.0.0.1 --peer-port " + taken(t): "give another one with --peer-port",
 	} {
 		if out, err := command(t.Context(), strings.Fields("node "+args)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q\n%s", args, err, want, out)
@@ -90,7 +90,7 @@ func TestClusterFlagsFromEnvironment(t *testing.T) {
 		t.Setenv(envName(flag), "x-"+flag)
 	}
 	t.Setenv("TROUPE_JOIN", "a:1,b")
-	for _, flag := range []string{"bootstrap-expect", "shards", "gossip-port", "actor-port", "stream-port"} {
+	for _, flag := range []string{"bootstrap-expect", "shards", "gossip-port", "actor-port", "peer-port"} {
 		t.Setenv(envName(flag), "77")
 	}
 	t.Setenv("TROUPE_ISOLATED", "true")
@@ -102,7 +102,7 @@ func TestClusterFlagsFromEnvironment(t *testing.T) {
 		t.Errorf("--join is %s", got)
 	}
 	for flag, want := range map[string]string{
-		"cluster": "x-cluster", "tls-ca": "x-tls-ca", "bootstrap-expect": "77", "shards": "77", "stream-port": "77", "isolated": "true",
+		"cluster": "x-cluster", "tls-ca": "x-tls-ca", "bootstrap-expect": "77", "shards": "77", "peer-port": "77", "isolated": "true",
 	} {
 		if got := cmd.Flags().Lookup(flag).Value.String(); got != want {
 			t.Errorf("--%s is %s", flag, got)

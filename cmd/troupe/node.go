@@ -58,7 +58,7 @@ func nodeCommand() *cobra.Command {
 	f.SortFlags = false
 	f.IntVar(&cfg.Port, "port", cfg.Port, "`port` that clients connect to\nwithout this flag the next free one, if it is taken. "+
 		"The defaults of the node's other ports follow the port that it takes")
-	f.IntVar(&cfg.ClusterModePort, "slots-port", 0, "`port` for clients that are made for a Redis Cluster (--port + 1200, so 7579)\n0: any free one, which the node names when it starts")
+	f.IntVar(&cfg.ClusterModePort, "cluster-mode-port", 0, "`port` for clients that are made for a Redis Cluster (--port + 1200, so 7579)\n0: any free one, which the node names when it starts")
 	f.Var((*yesNo)(&cfg.ClusterEnabled), "cluster-enabled", "`yes` makes --port one for clients of a Redis Cluster, too")
 	f.StringVar(&cfg.Bind, "bind", cfg.Bind, "`address` to listen on\nor several, with commas or spaces; 0.0.0.0 is all of this machine; one with - before it may be missing")
 	f.StringVar(&cfg.RequirePass, "requirepass", "", "`password` that clients must give (AUTH)")
@@ -72,7 +72,7 @@ func nodeCommand() *cobra.Command {
 		"pairs. The last node of a cluster writes it at its end, too, and the one that founds a cluster reads it. \"\": none of that, as with --dir")
 	f.IntVar(&cfg.Console.Port, "console-port", console.DefaultPort, "`port` of the page for people, and of /metrics, /health and /ready\nthe default is --port + 2742; 0: none")
 	f.StringVar(&n.level, "log-level", "warn", "`what` is logged: debug, info or warn\nto standard error; CONFIG SET loglevel changes it")
-	setSection(f, "Clients", "port", "slots-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
+	setSection(f, "Clients", "port", "cluster-mode-port", "cluster-enabled", "bind", "requirepass", "maxclients", "enable-debug-command")
 	setSection(f, "Watching", "console-port", "log-level")
 	f.Var(&n.appendOnly, "appendonly", "`yes` logs every change at once, no only saves dump.rdb\n"+
 		"the default is yes with --dir and no without; yes without --dir uses the working directory")
@@ -100,7 +100,7 @@ func addServiceFlags(f *pflag.FlagSet, n *nodeOptions) {
 	addSettings(f, n.cfg, "Addresses for clients, behind Docker or NAT",
 		"cluster-announce-ip", "`address` that clients of a Redis Cluster or of Sentinel are told (that of --advertise)",
 		"cluster-announce-hostname", "`name` that they are told with --cluster-preferred-endpoint-type hostname",
-		"cluster-announce-port", "`port` that clients of a Redis Cluster are told (--slots-port)",
+		"cluster-announce-port", "`port` that clients of a Redis Cluster are told (--cluster-mode-port)",
 		"replica-announce-port", "`port` that clients of Sentinel are told (--port)")
 	f.BoolVar(&n.daemon, daemonFlag, false, "started by daemonize")
 	f.Lookup(daemonFlag).Hidden = true

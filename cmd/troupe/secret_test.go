@@ -33,7 +33,7 @@ func startProcess(t *testing.T, home string, format string, args ...any) (*exec.
 func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	t.Parallel()
 	ports, owner, other := somePorts(t, 2), t.TempDir(), t.TempDir()
-	node := fmt.Sprintf("--cluster users-%d --console-port 0 --slots-port 0 --actor-port 0 --stream-port 0 ", ports[0])
+	node := fmt.Sprintf("--cluster users-%d --console-port 0 --cluster-mode-port 0 --actor-port 0 --peer-port 0 ", ports[0])
 	member, out := startProcess(t, owner, node+"--port %d --gossip-port %d --requirepass hunter2", ports[0], ports[1])
 	out.await(t, "the first node")
 	if cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", member.Process.Pid)); err == nil {
@@ -107,7 +107,7 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	_, out := startProcess(t, home, "--cluster ports-%d --port %[1]d --join 127.0.0.1:%d --bootstrap-expect 1", port, port+1567)
 	out.await(t, fmt.Sprintf("http://127.0.0.1:%d", port+2742))
 	answers(t, nodeClient{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
-		`"slots_port":%d,"console_port":%d,"gossip_port":%d,"actor_port":%d,"stream_port":%d`,
+		`"cluster_mode_port":%d,"console_port":%d,"gossip_port":%d,"actor_port":%d,"peer_port":%d`,
 		port+1200, port+2742, port+1567, port+2230, port+2350))
 
 	taken := clientPortWithFreeDefaults(t)
@@ -117,7 +117,7 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	}
 	defer l.Close()
 	_, out = startProcess(t, home, "--isolated --port %d", taken)
-	out.await(t, fmt.Sprintf("the default --slots-port is %d (client port %d + 1200), which is taken", taken+1200, taken))
+	out.await(t, fmt.Sprintf("the default --cluster-mode-port is %d (client port %d + 1200), which is taken", taken+1200, taken))
 	_, out = startProcess(t, home, "--isolated --port 65123")
 	out.await(t, "which is out of range")
 }

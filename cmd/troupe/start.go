@@ -92,7 +92,7 @@ func (n *nodeOptions) chooseDir(flags *pflag.FlagSet, hasFile bool) (err error) 
 }
 
 // portFlags are the flags whose defaults are derived from the client port.
-var portFlags = []string{"slots-port", "gossip-port", "actor-port", "stream-port", "console-port"}
+var portFlags = []string{"cluster-mode-port", "gossip-port", "actor-port", "peer-port", "console-port"}
 
 // configure completes the node's configuration.
 func (n *nodeOptions) configure(cmd *cobra.Command) error {

@@ -132,12 +132,12 @@ func TestSuggestedCommands(t *testing.T) {
 
 	stops[2]()
 	awaitOutput(t, status, "n3 is gone")
-	pasteFrom(t, status, "troupe cluster forget", "is forgotten")
+	pasteFrom(t, status, "troupe cluster remove", "is forgotten")
 
 	if out, err := paste(t, connect+" --rdb dump.rdb"); err != nil {
 		t.Fatalf("%s%v", out, err)
 	}
-	fill := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "forget %s", "forget n2", "drain %s", "drain n2", "SHARD", "0",
+	fill := strings.NewReplacer("NODE", "n2", "%[1]s", "n2", "remove %s", "remove n2", "drain %s", "drain n2", "SHARD", "0",
 		"--host HOST --port PORT", strings.TrimPrefix(target.Troupe(""), "troupe  "), "shrink N", "shrink 2",
 		"HOST:PORT", fmt.Sprint("127.0.0.1:", ports[6]), "old:6379", fmt.Sprint("127.0.0.1:", ports[6]),
 		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")
@@ -254,4 +254,4 @@ func suggestionsInSource(t *testing.T) (commands, cures []string) {
 }
 
 // cureArguments are the arguments that findings append to their cures at run time.
-var cureArguments = map[string]string{"TROUPE FORGET ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1"}
+var cureArguments = map[string]string{"TROUPE REMOVE ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1"}

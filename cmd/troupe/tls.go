@@ -28,7 +28,7 @@ func addTLSFlags(f *pflag.FlagSet, cfg *server.Config, m *memberFlags) {
 		"tls-ca-cert-file", "PEM `file` with the authorities that sign the certificates of clients",
 		"tls-auth-clients", "`whether` clients must show a certificate: yes, no or optional (yes)",
 		"tls-protocols", "`versions` of TLS: TLSv1.2, TLSv1.3 or both (both)",
-		"tls-cluster", "`yes` makes --slots-port speak TLS, and nodes use these files with each other unless --tls-cert is given\n"+
+		"tls-cluster", "`yes` makes --cluster-mode-port speak TLS, and nodes use these files with each other unless --tls-cert is given\n"+
 			"a certificate alone never admits a node: it must also prove the cluster secret")
 }
 

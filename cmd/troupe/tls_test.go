@@ -32,7 +32,7 @@ func somePorts(t *testing.T, n int) []int {
 func background(t *testing.T, format string, args ...any) (out *buffer, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	if !strings.Contains(format, "--isolated") { // The ports derived from a random one may belong to another test.
-		format = "--gossip-port=0 --actor-port=0 --stream-port=0 " + format
+		format = "--gossip-port=0 --actor-port=0 --peer-port=0 " + format
 	}
 	out = &buffer{}
 	var running sync.WaitGroup
@@ -74,7 +74,7 @@ func TestEncryptedCluster(t *testing.T) {
 	ports := somePorts(t, 8)
 	var outs []*buffer
 	for i := range 2 {
-		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d --slots-port %d --cluster encrypted "+
+		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d --cluster-mode-port %d --cluster encrypted "+
 			"--join 127.0.0.1:%d,127.0.0.1:%d --bootstrap-expect 2", ports[i], ports[2+i], ports[4+i], ports[6+i], ports[2], ports[3])
 		outs = append(outs, out)
 	}
@@ -234,7 +234,7 @@ func TestSeveralAddresses(t *testing.T) {
 		t.Skip("this system has one loopback address")
 	}
 	ports := somePorts(t, 2)
-	out, _ := background(t, "--isolated --console-port 0 --port %d --slots-port %d --bind 127.0.0.1,-192.0.2.1,127.0.0.2", ports[0], ports[1])
+	out, _ := background(t, "--isolated --console-port 0 --port %d --cluster-mode-port %d --bind 127.0.0.1,-192.0.2.1,127.0.0.2", ports[0], ports[1])
 	out.await(t, fmt.Sprintf("listens on 127.0.0.1:%d, 127.0.0.2:%[1]d with", ports[0]))
 	for _, port := range ports {
 		for host, want := range map[string]string{"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node answers"} {

@@ -57,7 +57,7 @@ func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 	}
 	w.written = make([]int, shards)
 	first := w.nodes[0]
-	w.apply(NewBootstrap(id("c"), "", shards, first.m, 0, "copies", fmt.Sprint(1+w.rng.IntN(3))))
+	w.apply(NewBootstrap(id("c"), "", shards, first.m, 0, "replication-factor", fmt.Sprint(1+w.rng.IntN(3))))
 	w.peers = []Peer{{ID: first.m.RaftID, Voter: true}}
 	return w
 }

@@ -142,7 +142,7 @@ func TestSick(t *testing.T) {
 func TestWantedCopies(t *testing.T) {
 	s, apply := founded(t, 1, "a")
 	for value, want := range map[string]int{"": topology.DefaultReplicationFactor, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
-		apply(NewSettings("copies", value))
+		apply(NewSettings("replication-factor", value))
 		if got := s.ReplicationFactor(); got != want {
 			t.Errorf("%q: %d copies", value, got)
 		}

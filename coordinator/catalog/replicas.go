@@ -59,7 +59,7 @@ func NewFailover(m, promoted *Member, ended bool, keys []KeyCount, at int64) *En
 
 // Copies returns how many processes are to have each shard's data, the owner's included.
 func (s *State) ReplicationFactor() int {
-	text, _ := s.Setting("copies")
+	text, _ := s.Setting("replication-factor")
 	n, err := strconv.Atoi(text)
 	if err != nil {
 		return topology.DefaultReplicationFactor

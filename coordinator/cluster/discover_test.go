@@ -276,7 +276,7 @@ func TestDouble(t *testing.T) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- second.boot(ctx) }()
-	g.wait("words about the one that is away", func() bool { return second.log.has("troupe cluster forget n2") })
+	g.wait("words about the one that is away", func() bool { return second.log.has("troupe cluster remove n2") })
 	cancel()
 	<-ended
 	o.Dir = ""

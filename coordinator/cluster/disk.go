@@ -174,7 +174,7 @@ func (f *catalogWatcher) wasRemoved(d *topology.Topology) bool {
 // diskMissing says what to do if this node has other data than its member, or none.
 func (c *Cluster) diskMissingError() error {
 	return fmt.Errorf("--dir %s does not have the data of this node's %d shards any more: put it back there. If it is lost for good, "+
-		"run `troupe cluster forget %s --host HOST --port PORT` against another node, so that a copy takes over if there is one, and start this one again; "+
+		"run `troupe cluster remove %s --host HOST --port PORT` against another node, so that a copy takes over if there is one, and start this one again; "+
 		"if there is no other node, give it another --dir",
 		c.opts.Dir, c.ShardCount(), c.opts.Name)
 }

@@ -89,7 +89,7 @@ func (c *Cluster) checkNameAvailable(ctx context.Context, join *troupev1.Catalog
 		return catalog.NameTaken
 	case existing.ID != string(joiner.GetId()):
 		return fmt.Errorf("the name %s is that of a node which does not answer, and was at %s: if it is gone for good, "+
-			"end its membership with `troupe cluster forget %[1]s --host HOST --port PORT` against a member; "+
+			"end its membership with `troupe cluster remove %[1]s --host HOST --port PORT` against a member; "+
 			"else give this node another --name", existing.Name, addr)
 	case restarted && c.opts.OnLoopback():
 		join.Ended = existing.Incarnation

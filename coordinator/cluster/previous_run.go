@@ -15,7 +15,7 @@ import (
 // catalog accepts the new one only when the old one is down, or has certainly ended.
 
 // processFile names the last process that had the lock on the node's directory.
-const processFile = "process.json"
+const processFile = "incarnation.json"
 
 type incarnationRecord struct {
 	Incarnation uint64 `json:"incarnation"`

@@ -22,7 +22,7 @@ import (
 
 var (
 	errHasQuorum = errors.New("most of the nodes that vote are up, so there is nothing to recover: " +
-		"a node that is down for good is removed with `troupe cluster forget NODE`")
+		"a node that is down for good is removed with `troupe cluster remove NODE`")
 	errElecting           = errors.New("enough nodes are here again: the catalog is electing its leader")
 	errRecoveryInProgress = errors.New("the cluster is being recovered already")
 	errNoCatalog          = errors.New("this node does not know the cluster's catalog: ask one that does")

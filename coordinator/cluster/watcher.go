@@ -207,7 +207,7 @@ func (f *catalogWatcher) logChanges(d *topology.Topology) {
 				"node", m.Name, "shards", shardCount(d, m.Number))
 		case down && was != topology.Down:
 			log.Warn("a node is down: its shards are not served until it is back, or forgotten",
-				"node", m.Name, "shards", shardCount(d, m.Number), "action", fmt.Sprintf("`troupe cluster forget %s`", m.Name))
+				"node", m.Name, "shards", shardCount(d, m.Number), "action", fmt.Sprintf("`troupe cluster remove %s`", m.Name))
 		case !down && was == topology.Down:
 			log.Warn("a node is up again", "node", m.Name)
 		}

@@ -24,7 +24,7 @@ import (
 // over from a process whose copy is not in its memory any more.
 
 // takenName is the file in a folder which says that this node has taken over from the process, and at which position of its log.
-const promotedMarker = "taken-%d"
+const promotedMarker = "promoted-%d"
 
 // files are those of one copy.
 type replicaFiles struct {

@@ -176,7 +176,7 @@ func TestCopies(t *testing.T) {
 	c, slots := dial(t, g), dialAt(t, g.ClusterModeAddr())
 	c.expect("ROLE", `["master" :0 [["10.0.0.2" "6380" "0"]]]`)
 	slots.expect("ROLE", `["master" :0 [["10.0.0.2" "7002" "0"]]]`)
-	c.match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,lag=0\\r\\n.*troupe_copies_in_sync:1`)
+	c.match("INFO replication", `connected_slaves:1\\r\\nslave0:ip=10.0.0.2,port=6380,state=online,offset=0,lag=0\\r\\n.*troupe_replicas_in_sync:1`)
 	slots.expect("CLUSTER REPLICAS "+id(1), `["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+id(1)+` 0 22 7 connected"]`)
 	slots.expect("WAIT 1 0", ":1")
 	c.expect("WAIT 0 0", ":0")
@@ -243,10 +243,10 @@ func TestTroupe(t *testing.T) {
 		{"TROUPE DRAIN 10.0.0.1:6379", `\+OK`, "drain 1"},
 		{"TROUPE DRAIN 222", "-ERR no node, or more than one, is called '222': there are node-1, node-2, node-3", ""},
 		{"TROUPE DRAIN node-3", "-ERR node node-3 is down and cannot hand anything over", ""},
-		{"TROUPE FORGET node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or say TROUPE FORGET node-3 YES", ""},
-		{"TROUPE FORGET node-3 NO", "-ERR syntax error", ""},
-		{"TROUPE FORGET node-3 yes", `\+OK`, "forget 3"},
-		{"TROUPE FORGET node-1", "-ERR node node-1 is up and can be forgotten only when it is down", ""},
+		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or say TROUPE REMOVE node-3 YES", ""},
+		{"TROUPE REMOVE node-3 NO", "-ERR syntax error", ""},
+		{"TROUPE REMOVE node-3 yes", `\+OK`, "forget 3"},
+		{"TROUPE REMOVE node-1", "-ERR node node-1 is up and can be forgotten only when it is down", ""},
 		{"TROUPE MOVE 0 node-2", `\+OK`, "move 0 to 2"},
 		{"TROUPE MOVE 0 node-1", `\+OK`, ""},
 		{"TROUPE MOVE 2 node-2", `\+OK`, "move 2 to 2"}, // calls the move under way off

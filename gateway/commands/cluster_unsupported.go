@@ -16,7 +16,7 @@ const (
 		"`troupe cluster drain NODE` moves them away for good"
 	errNoReplication reply.Error = "ERR a node cannot be made a replica: shards are spread over all nodes, see `troupe cluster status`"
 	errNoReset       reply.Error = "ERR a node cannot be reset while it runs: say `troupe cluster drain NODE`, stop it, " +
-		"say `troupe cluster forget NODE`, and start it with an empty --dir"
+		"say `troupe cluster remove NODE`, and start it with an empty --dir"
 )
 
 func rejectWith(reason reply.Error) session.LocalHandler {

@@ -10,7 +10,7 @@ import (
 )
 
 // figuresWord asks a node for the figures of its shards, in place of INFO's words.
-const shardStatsArg = "~figures"
+const shardStatsArg = "~stats"
 
 func needsShardStats(wanted func(*section) bool) bool {
 	return slices.ContainsFunc(sections, func(c section) bool { return c.needsShards && wanted(&c) })

@@ -106,7 +106,7 @@ func statsSection(w *infoReport) {
 		"total_error_replies", st.Errors.Load(), "unexpected_error_replies", 0,
 		"troupe_commands_inline", st.Inline.Load(), "troupe_commands_posted", st.Posted.Load(),
 		"troupe_sagas_by_messages", st.Messages.Load(),
-		"troupe_watched_keys", w.portStats.Watched, "troupe_awaited_keys", w.portStats.Waiting,
+		"troupe_watched_keys", w.portStats.Watched, "troupe_blocking_keys", w.portStats.Waiting,
 	)
 }
 
@@ -134,10 +134,10 @@ func replicationSection(w *infoReport) {
 		if st.HasRecoveryPoint {
 			hasRecoveryPoint = 1
 		}
-		w.fields("troupe_marked", hasRecoveryPoint, "troupe_reads_of_copies", st.ReplicaReads)
+		w.fields("troupe_has_recovery_point", hasRecoveryPoint, "troupe_replica_reads", st.ReplicaReads)
 	}
 	w.fields(
-		"master_failover_state", "no-failover", "troupe_copies", d.ReplicationFactor, "troupe_copies_in_sync", d.FaultTolerance()+1,
+		"master_failover_state", "no-failover", "troupe_replication_factor", d.ReplicationFactor, "troupe_replicas_in_sync", d.FaultTolerance()+1,
 		"master_replid", id, "master_replid2", noReplID, "master_repl_offset", last, "second_repl_offset", -1,
 		"repl_backlog_active", 0, "repl_backlog_size", 0, "repl_backlog_first_byte_offset", 0, "repl_backlog_histlen", 0,
 	)
@@ -183,8 +183,8 @@ func clusterSection(w *infoReport) {
 		clusterEnabled = 1
 	}
 	w.fields(
-		"cluster_enabled", clusterEnabled, "troupe_slots_port", w.srv.Ports.ClusterMode.Number,
-		"troupe_stream_port_refused", w.srv.PeerNet.Refused(),
+		"cluster_enabled", clusterEnabled, "troupe_cluster_mode_port", w.srv.Ports.ClusterMode.Number,
+		"troupe_peer_port_refused", w.srv.PeerNet.Refused(),
 		"troupe_gossip_port_refused", rejected.GossipNodes, "troupe_gossip_port_bad_input", rejected.GossipInput,
 		"troupe_actor_port_refused", rejected.Control, "troupe_actor_messages_dropped", rejected.ControlLost,
 	)

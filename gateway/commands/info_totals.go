@@ -96,7 +96,7 @@ func totalsSection(w *infoReport) {
 		}
 	}
 	w.fields("cluster_nodes", len(d.Members), "cluster_nodes_down", down,
-		"cluster_nodes_counted", 1+w.totals[0], "cluster_nodes_silent", w.totals[1])
+		"cluster_nodes_counted", 1+w.totals[0], "cluster_nodes_unresponsive", w.totals[1])
 	for i, f := range &totalFields {
 		w.field("cluster_"+f.name, w.totals[2+i]+f.of(w.srv))
 	}

@@ -32,7 +32,7 @@ func TestPorts(t *testing.T) {
 	g := node(t)
 	expectMode(t, g.Addr(), false)
 	expectMode(t, g.ClusterModeAddr(), true)
-	dialAt(t, g.Addr()).expectInfo("troupe_slots_port", strconv.Itoa(g.ClusterModeAddr().Port))
+	dialAt(t, g.Addr()).expectInfo("troupe_cluster_mode_port", strconv.Itoa(g.ClusterModeAddr().Port))
 }
 
 // TestClusterEnabled: Redis's own directive makes the plain port one of a Redis Cluster,
@@ -69,7 +69,7 @@ func TestSlotsPortTaken(t *testing.T) {
 		g.Stop()
 		t.Fatal("it has started")
 	}
-	if want := fmt.Sprintf("--slots-port %d: this port is taken", cfg.ClusterModePort); !strings.Contains(err.Error(), want) {
+	if want := fmt.Sprintf("--cluster-mode-port %d: this port is taken", cfg.ClusterModePort); !strings.Contains(err.Error(), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }

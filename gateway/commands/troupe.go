@@ -79,7 +79,7 @@ var troupeDrainSpec = command.Spec{
 }
 
 var troupeForgetSpec = command.Spec{
-	Name:       "forget",
+	Name:       "remove",
 	Number:     222,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
@@ -167,13 +167,13 @@ var troupeHelpLines = []string{
 	"    Ends the reporting of the loss of data with this ID, and of all earlier ones. STATUS lists them.",
 	"DRAIN <node>",
 	"    Makes a node hand its shards over to the others. It can be stopped then.",
-	"FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]",
+	"STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]",
 	"    What each node has done since then, for each second, 10 or 60 seconds, as JSON; how often each",
 	"    command was called since the node started; the lines of its log since then; which names take the memory.",
 	"    Hot keys are those since then, or up to UNTIL; they are kept for 10 minutes.",
-	"FORGET <node> [YES]",
+	"REMOVE <node> [YES]",
 	"    Removes a node that is down. If keys are lost with it, YES says that this is meant.",
-	"IMPORT LOOK <url> | START <url> | STATUS | CHECK | SWITCH | STOP | FILES | DATA <bytes>",
+	"IMPORT INSPECT <url> | START <url> | STATUS | CHECK | SWITCH | STOP | FILES | DATA <bytes>",
 	"    The steps of `troupe import`; each answers how the import stands, as JSON. START and FILES remove all",
 	"    keys. After FILES, DATA brings the bytes of RDB files and AOFs, and none at their end.",
 	"MOVE <shard> <node>",
@@ -270,7 +270,7 @@ func troupeDrain(s *session.Session, r *session.LocalCall) {
 	case m == nil:
 	case m.State == topology.Down:
 		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot hand anything over: start it again, or give up its "+
-			"data with `troupe cluster forget %[1]s`", displayName(m)))))
+			"data with `troupe cluster remove %[1]s`", displayName(m)))))
 	default:
 		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Drain(ctx, m.Number) })
 	}
@@ -312,14 +312,14 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 func errUnconfirmedLoss(n *session.NodeStatus) reply.Error {
 	if n.StaleAt != 0 {
 		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so its latest writes are lost for good if it "+
-			"is forgotten: say TROUPE FORGET %[1]s YES if that is meant", n.Name))
+			"is forgotten: say TROUPE REMOVE %[1]s YES if that is meant", n.Name))
 	}
 	has := "had"
 	if n.OnDisk {
 		has = "has on its disk"
 	}
 	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which are lost for good if it is forgotten: "+
-		"start it again, or say TROUPE FORGET %[1]s YES", n.Name, has, formatKeyCount(n.Keys), n.Shards))
+		"start it again, or say TROUPE REMOVE %[1]s YES", n.Name, has, formatKeyCount(n.Keys), n.Shards))
 }
 
 // troupeRecover gives up what the missing nodes had only if the client has said yes to that.

@@ -18,7 +18,7 @@ import (
 )
 
 var troupeStatsSpec = command.Spec{
-	Name:       "figures",
+	Name:       "stats",
 	Number:     440,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
@@ -41,7 +41,7 @@ var troupeStatsSpec = command.Spec{
 // troupeFigures asks all nodes. One that does not answer is missing in the reply.
 func troupeStats(s *session.Session, r *session.LocalCall) {
 	if _, ok := parseStatsRequest(r.Args); !ok {
-		r.Out.Error("ERR figures are kept for each second, 10 seconds and 60 seconds: TROUPE FIGURES 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]")
+		r.Out.Error("ERR figures are kept for each second, 10 seconds and 60 seconds: TROUPE STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]")
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
@@ -71,7 +71,7 @@ func troupeStatsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Bulk(text)
 }
 
-// wantedFigures is what TROUPE FIGURES asks for.
+// wantedFigures is what TROUPE STATS asks for.
 type statsRequest struct {
 	resolution           int   // an index of figures.Spans
 	since, until         int64 // Unix times; until is of hot keys
@@ -106,7 +106,7 @@ func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
 	return w, false
 }
 
-// Figures returns what this node tells of itself, to TROUPE FIGURES with these words.
+// Figures returns what this node tells of itself, to TROUPE STATS with these words.
 func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 	w, _ := parseStatsRequest(args)
 	d := srv.Env.Topology.Load()

@@ -87,7 +87,7 @@ var ignoredParameters = slices.Concat(
 		{name: "replica-priority", alias: "slave-priority", kind: anyInt, defaultValue: "100"},
 		{name: "propagation-error-behavior", kind: enum{"ignore", "panic", "panic-on-replicas"}, defaultValue: "ignore"},
 	}),
-	unsupported("nodes have no cluster bus: see gossip-port, actor-port and stream-port", []parameter{
+	unsupported("nodes have no cluster bus: see gossip-port, actor-port and peer-port", []parameter{
 		{name: "cluster-port", kind: anyPort, defaultValue: "0", immutable: true},
 		{name: "cluster-announce-bus-port", kind: anyPort, defaultValue: "0"},
 		{name: "cluster-link-sendbuf-limit", kind: anyBytes, defaultValue: "0"},

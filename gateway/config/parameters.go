@@ -86,7 +86,7 @@ var parameters = slices.Concat([]parameter{
 	// Who may connect, and how much each may take.
 	{name: "bind", scope: scopeNode, kind: plainText{}, defaultValue: "127.0.0.1", fixedReason: reasonFixedAddress},
 	{name: "port", scope: scopeNode, kind: integer{min: 0, max: 65535}, defaultValue: "6379", fixedReason: "Unable to listen on this port: " + reasonFixedAddress},
-	{name: "slots-port", scope: scopeNode, kind: integer{min: 0, max: 65535}, defaultValue: "0", fixedReason: reasonFixedAddress},
+	{name: "cluster-mode-port", scope: scopeNode, kind: integer{min: 0, max: 65535}, defaultValue: "0", fixedReason: reasonFixedAddress},
 	{name: "protected-mode", kind: boolean{}, defaultValue: "yes"},
 	{name: "requirepass", kind: plainText{}},
 	{name: requirepassSuperseded, kind: plainText{}, internal: true},
@@ -193,7 +193,7 @@ var parameters = slices.Concat([]parameter{
 	{name: "sanitize-dump-payload", kind: enum{"no", "yes", "clients"}, defaultValue: "no", noEffectReason: "payloads and files are always checked, whatever it says"},
 
 	// Replication. Where there are too few copies a demand for some stops all writes, as in Redis.
-	{name: "copies", kind: integer{min: 1, max: topology.MaxReplicationFactor}, defaultValue: strconv.Itoa(topology.DefaultReplicationFactor)},
+	{name: "replication-factor", kind: integer{min: 1, max: topology.MaxReplicationFactor}, defaultValue: strconv.Itoa(topology.DefaultReplicationFactor)},
 	{name: "replace-after", kind: integer{max: math.MaxInt32}, defaultValue: strconv.Itoa(topology.DefaultReplaceAfter)},
 	// The seconds for which an event loop or shard may be blocked before its node fails over; 0 means never.
 	{name: "stall-timeout", kind: integer{max: math.MaxInt32}, defaultValue: strconv.Itoa(DefaultStallTimeout)},

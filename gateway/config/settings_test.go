@@ -136,7 +136,7 @@ func TestPresentValueIsAlwaysTaken(t *testing.T) {
 
 // obeyedElsewhere are parameters whose values are read where they are needed: by the cluster's catalog, the page, INFO,
 // and links to other servers.
-var obeyedElsewhere = map[string]bool{"copies": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
+var obeyedElsewhere = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
 	"stall-timeout":      true,
 	"rdbcompression":     true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true, "sentinel-master-name": true,

@@ -192,11 +192,11 @@ type NodeStatus struct {
 	Since           int64                 `json:"since"`
 	Host            string                `json:"host"`
 	ClientPort      int                   `json:"client_port"`
-	ClusterModePort int                   `json:"slots_port"`   // of the Redis Cluster; 0: it has none
-	ConsolePort     int                   `json:"console_port"` // 0 if it has no console.
+	ClusterModePort int                   `json:"cluster_mode_port"` // of the Redis Cluster; 0: it has none
+	ConsolePort     int                   `json:"console_port"`      // 0 if it has no console.
 	GossipPort      int                   `json:"gossip_port"`
 	ActorPort       int                   `json:"actor_port"`
-	PeerPort        int                   `json:"stream_port"`
+	PeerPort        int                   `json:"peer_port"`
 	Incarnation     uint64                `json:"incarnation"`
 	LastHeartbeat   int64                 `json:"heard"` // when its last heartbeat was
 	// Stall says which of its event loops or shards is blocked. It is empty while the node makes progress.

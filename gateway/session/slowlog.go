@@ -198,7 +198,7 @@ var secretArgs = map[string]map[string]int{
 	"hello":         {"auth": 2},
 	"migrate":       {"auth": 1, "auth2": 2},
 	"config|set":    {"alert-webhook": 1, "masterauth": 1, "masteruser": 1, "requirepass": 1, "tls-key-file-pass": 1, "tls-client-key-file-pass": 1},
-	"troupe|import": {"look": 1, "start": 1, "data": 1},
+	"troupe|import": {"inspect": 1, "start": 1, "data": 1},
 }
 
 // logged appends a command's words as the log shows them: shortened, and without passwords.

@@ -76,7 +76,7 @@ func (t Target) tlsOptions() []string {
 
 // subcommands maps the subcommands of the Redis command TROUPE to their equivalents on the command line.
 var subcommands = map[string]string{
-	"DRAIN": "cluster drain", "FORGET": "cluster forget", "MOVE": "cluster move", "REBALANCE": "cluster rebalance",
+	"DRAIN": "cluster drain", "REMOVE": "cluster remove", "MOVE": "cluster move", "REBALANCE": "cluster rebalance",
 	"RECOVER": "cluster recover", "STATUS": "cluster status", "IMPORT": "import", "ACKNOWLEDGE-LOSS": "cluster acknowledge-loss",
 }
 

@@ -17,11 +17,11 @@ var Commands = []engine.Command{
 
 // Names of the steps.
 const (
-	StatsName    = "~figures"
+	StatsName    = "~stats"
 	DescribeName = "~describe"
 )
 
-// Figures is what a shard knows of itself, in the order in which ~figures
+// Figures is what a shard knows of itself, in the order in which ~stats
 // replies with it.
 type Stats struct {
 	Changes                   uint64
@@ -36,7 +36,7 @@ type Stats struct {
 // DB is what a shard knows of its part of a database.
 type DB struct{ Keys, Volatile, TTL int64 }
 
-// ~figures replies with Figures as a flat array of integers.
+// ~stats replies with Figures as a flat array of integers.
 var statsSpec = command.Spec{
 	Name: StatsName, Number: 276, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal | command.Fast, Route: command.RouteBroadcast,
@@ -93,7 +93,7 @@ func (f *Stats) AddEngine(e *engine.Engine) {
 	}
 }
 
-// Add is AddEngine for the reply of ~figures.
+// Add is AddEngine for the reply of ~stats.
 func (f *Stats) AddReply(encoded []byte) {
 	var n []int64
 	reply.Elements(encoded, func(v reply.Value) { n = append(n, v.Int) })

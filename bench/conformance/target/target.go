@@ -52,10 +52,10 @@ const ClusterSecret = "the cluster secret of the tests"
 // NodeEnv returns the environment variables for a node that a test starts. They keep it out of the home directory, and
 // make it take free ports, because those derived from a random client port may belong to another test.
 func NodeEnv(isolated bool) []string {
-	env := []string{"TROUPE_SLOTS_PORT=0", "TROUPE_CONSOLE_PORT=0"}
+	env := []string{"TROUPE_CLUSTER_MODE_PORT=0", "TROUPE_CONSOLE_PORT=0"}
 	if !isolated {
 		env = append(env, "TROUPE_CLUSTER_SECRET="+ClusterSecret,
-			"TROUPE_GOSSIP_PORT=0", "TROUPE_ACTOR_PORT=0", "TROUPE_STREAM_PORT=0")
+			"TROUPE_GOSSIP_PORT=0", "TROUPE_ACTOR_PORT=0", "TROUPE_PEER_PORT=0")
 	}
 	return env
 }

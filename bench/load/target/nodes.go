@@ -13,7 +13,7 @@ type Launch struct {
 	// Program is the file to run.
 	Program string
 	// Args are its arguments, in which {port}, {gossip-port}, {actor-port},
-	// {stream-port} and {dir} stand for what the node is given, {join} for the
+	// {peer-port} and {dir} stand for what the node is given, {join} for the
 	// gossip addresses of all nodes with commas, and {nodes} for their number.
 	Args []string
 }
@@ -87,7 +87,7 @@ func (s *Started) launch(l Launch, ports, join []string) error {
 		return err
 	}
 	fill := strings.NewReplacer("{port}", ports[0], "{gossip-port}", ports[1], "{actor-port}", ports[2],
-		"{stream-port}", ports[3], "{dir}", dir, "{join}", strings.Join(join, ","), "{nodes}", strconv.Itoa(len(join)))
+		"{peer-port}", ports[3], "{dir}", dir, "{join}", strings.Join(join, ","), "{nodes}", strconv.Itoa(len(join)))
 	var args []string
 	for _, a := range l.Args {
 		args = append(args, fill.Replace(a))

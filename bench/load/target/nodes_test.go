@@ -121,7 +121,7 @@ func TestNodesOfAnyProgramAreStartedAndEnd(t *testing.T) {
 	place := t.TempDir()
 	launch := Launch{
 		Program: os.Args[0],
-		Args:    []string{asNode, place, "{port}", "{dir}", "{gossip-port}", "{actor-port}/{stream-port}", "{join}", "{nodes}"},
+		Args:    []string{asNode, place, "{port}", "{dir}", "{gossip-port}", "{actor-port}/{peer-port}", "{join}", "{nodes}"},
 	}
 	s, err := StartNodes(context.Background(), "target", launch, 3)
 	if err != nil {

@@ -73,7 +73,7 @@ func start(kind, addr, dir, path string, args ...string) (*program, error) {
 func environment() []string {
 	var kept []string
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); !strings.HasPrefix(name, "TROUPE_") || name == "TROUPE_COPIES" || name == "TROUPE_SHARDS" {
+		if name, _, _ := strings.Cut(v, "="); !strings.HasPrefix(name, "TROUPE_") || name == "TROUPE_REPLICATION_FACTOR" || name == "TROUPE_SHARDS" {
 			kept = append(kept, v)
 		}
 	}

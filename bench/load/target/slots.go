@@ -53,7 +53,7 @@ func (e Endpoint) dialClusterMode(ctx context.Context) (*controlConn, string, er
 	if err != nil {
 		return nil, "", err
 	}
-	v, err := c.doNested("CONFIG", "GET", "slots-port")
+	v, err := c.doNested("CONFIG", "GET", "cluster-mode-port")
 	var refused ReplyError
 	if err != nil && !errors.As(err, &refused) {
 		c.conn.Close()

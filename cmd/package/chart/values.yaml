@@ -10,7 +10,7 @@ image:
 
 # These two count when the cluster is founded. No more nodes than shards can have keys.
 shards: 16
-copies: 2
+replicationFactor: 2
 
 # Other flags of `troupe node`, such as maxmemory: 2gb. Write numbers and yes or no in quotes.
 config: {}
@@ -42,11 +42,11 @@ service:
 bind: 0.0.0.0
 ports:
   redis: 6379
-  slots: 7579 # for clients that are made for a Redis Cluster
+  clusterMode: 7579 # for clients that are made for a Redis Cluster
   console: 9121
   gossip: 7946
   actor: 8609
-  stream: 8729
+  peer: 8729
 
 # How long a pod may take to hand its keys over. It ends as soon as that is done.
 terminationGracePeriodSeconds: 3600

@@ -108,6 +108,6 @@ func (g *guard) requireViewer(next http.HandlerFunc) http.Handler {
 // only lets through the users from whom nothing has to be hidden.
 func (g *guard) requireFullAccess(next http.HandlerFunc) http.Handler {
 	return g.authorize(next, func(u *acl.User) bool {
-		return u.MayReadAll() && u.MayRun(g.srv.Table.ByFullName([]byte("troupe|figures")), nil)
-	}, http.StatusForbidden, "may not see this: that takes all keys and TROUPE FIGURES.")
+		return u.MayReadAll() && u.MayRun(g.srv.Table.ByFullName([]byte("troupe|stats")), nil)
+	}, http.StatusForbidden, "may not see this: that takes all keys and TROUPE STATS.")
 }

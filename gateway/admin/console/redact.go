@@ -55,7 +55,7 @@ var keylessForRestricted = map[string]bool{
 	"save": true, "bgsave": true, "bgrewriteaof": true, "shutdown": true, "flushall": true, "flushdb": true, "swapdb": true,
 	"memory|stats": true, "memory|doctor": true, "memory|purge": true, "acl|whoami": true, "acl|cat": true, "acl|genpass": true,
 	"script|exists": true, "script|flush": true, "script|kill": true, "function|kill": true,
-	"troupe|status": true, "troupe|drain": true, "troupe|forget": true, "troupe|move": true, "troupe|rebalance": true,
+	"troupe|status": true, "troupe|drain": true, "troupe|remove": true, "troupe|move": true, "troupe|rebalance": true,
 	"troupe|recover": true,
 }
 

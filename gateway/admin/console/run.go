@@ -104,7 +104,7 @@ func (c *Console) execute(o *runRequest) runResult {
 
 // harmless are commands for administrators that change nothing.
 var readOnlyAdminCommands = map[string]bool{
-	"config|get": true, "slowlog|get": true, "slowlog|len": true, "client|list": true, "troupe|status": true, "troupe|figures": true,
+	"config|get": true, "slowlog|get": true, "slowlog|len": true, "client|list": true, "troupe|status": true, "troupe|stats": true,
 	"acl|whoami": true, "acl|users": true, "acl|list": true, "acl|getuser": true, "acl|cat": true, "acl|dryrun": true, "acl|genpass": true,
 	"latency|latest": true, "latency|history": true, "latency|histogram": true, "latency|doctor": true, "role": true, "lastsave": true,
 }

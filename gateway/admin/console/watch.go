@@ -53,7 +53,7 @@ type statsReport struct {
 
 func newWatcher(cfg *Config) *watcher {
 	return &watcher{
-		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), statsCommand: cfg.Server.Table.ByFullName([]byte("troupe|figures")), viewers: map[chan []byte]bool{},
+		cfg: cfg, srv: cfg.Server, done: make(chan struct{}), statsCommand: cfg.Server.Table.ByFullName([]byte("troupe|stats")), viewers: map[chan []byte]bool{},
 		reports: map[topology.MemberNumber]*statsReport{}, pending: map[topology.MemberNumber]bool{},
 	}
 }
@@ -142,9 +142,9 @@ func (w *watcher) disconnectedNodes() (nodes []topology.MemberNumber) {
 	return nodes
 }
 
-// words are those of TROUPE FIGURES.
+// words are those of TROUPE STATS.
 func (w *watcher) statsArgs(step, since int64) [][]byte {
-	return [][]byte{[]byte("troupe"), []byte("figures"), fmt.Append(nil, step), fmt.Append(nil, since)}
+	return [][]byte{[]byte("troupe"), []byte("stats"), fmt.Append(nil, step), fmt.Append(nil, since)}
 }
 
 // askAll asks each node that does not owe an answer.

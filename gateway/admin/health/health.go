@@ -103,9 +103,9 @@ func (f *Finding) suggestRemoval(label string, n *session.NodeStatus) (sentence 
 	switch {
 	case n.State != topology.Down.String():
 	case f.Action == "":
-		f.withAction(label, "TROUPE FORGET "+DisplayName(n))
+		f.withAction(label, "TROUPE REMOVE "+DisplayName(n))
 	default:
-		return fmt.Sprintf(" %s: `troupe cluster forget %s`.", label, DisplayName(n))
+		return fmt.Sprintf(" %s: `troupe cluster remove %s`.", label, DisplayName(n))
 	}
 	return ""
 }
@@ -305,7 +305,7 @@ func healthyFinding(c *Cluster) Finding {
 		f.Detail = shards + " served by one node. Start a second, and there are copies."
 	case st.ReplicationFactor < 2:
 		f.Detail = fmt.Sprintf("%s served, on %d of %d nodes. Each key is held once: with copies any node may stop without loss.", shards, nodes, nodes)
-		f.Action, f.ActionLabel = "CONFIG SET copies 2", "Keep copies"
+		f.Action, f.ActionLabel = "CONFIG SET replication-factor 2", "Keep copies"
 	case slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return len(n.Syncing) > 0 }):
 		f.Summary = "All data is served. Nothing needs you."
 		f.Detail = fmt.Sprintf("%s served and copied, on %d of %d nodes. Further copies are still being filled: until then fewer nodes may fail than copies allows.", shards, nodes, nodes)

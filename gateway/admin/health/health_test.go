@@ -53,10 +53,10 @@ func TestJudge(t *testing.T) {
 			}
 		}, OK,
 			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
-		"each key once":       {1, func(*session.ClusterStatus) {}, OK, []string{"Nothing needs you", "held once"}, "CONFIG SET copies 2"},
+		"each key once":       {1, func(*session.ClusterStatus) {}, OK, []string{"Nothing needs you", "held once"}, "CONFIG SET replication-factor 2"},
 		"died, with a copy":   {2, die, Critical, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
-		"died, without":       {1, die, Critical, []string{"4 of 12 shards", "only there"}, "TROUPE FORGET b"},
-		"died, with a disk":   {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Critical, []string{"Start it again", "disk"}, "TROUPE FORGET b"},
+		"died, without":       {1, die, Critical, []string{"4 of 12 shards", "only there"}, "TROUPE REMOVE b"},
+		"died, with a disk":   {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Critical, []string{"Start it again", "disk"}, "TROUPE REMOVE b"},
 		"died, with its copy": {2, func(st *session.ClusterStatus) { die(st); st.Nodes[2].State = session.Unreachable }, Critical, []string{"No node that has a copy"}, ""},
 		"gone": {2, func(st *session.ClusterStatus) {
 			die(st)
@@ -66,7 +66,7 @@ func TestJudge(t *testing.T) {
 					st.Shards[i].Primary, st.Shards[i].Up = 3, true
 				}
 			}
-		}, Warn, []string{"b is gone. All data is served."}, "TROUPE FORGET b"},
+		}, Warn, []string{"b is gone. All data is served."}, "TROUPE REMOVE b"},
 		"more nodes than shards": {2, func(st *session.ClusterStatus) { st.Shards = st.Shards[:2] }, Warn, []string{"1 of 3 can serve no keys", "--shards"}, ""},
 		"a copy lacks":           {2, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, Warn, []string{"4 shards are held only once", "by themselves"}, ""},
 		"no majority":            {2, func(st *session.ClusterStatus) { die(st); st.Quorum = false }, Critical, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
@@ -74,7 +74,7 @@ func TestJudge(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			st := three(c.copies)
 			c.change(st)
-			if strings.HasPrefix(c.cure, "TROUPE FORGET") { // Only a node that is down can be removed.
+			if strings.HasPrefix(c.cure, "TROUPE REMOVE") { // Only a node that is down can be removed.
 				st.Nodes[1].State = topology.Down.String()
 			}
 			f := Evaluate(&Cluster{Status: st, Now: 100_000})[0]
@@ -220,7 +220,7 @@ func TestVerdictNamesEverything(t *testing.T) {
 	for _, f := range Evaluate(&Cluster{Status: st, Nodes: nodes}) {
 		verdict += f.Summary + " " + f.Detail + " " + f.Command + "\n"
 	}
-	for _, want := range []string{"disk of a", "b refuses writes", "disk of c", "d is gone", "e is gone", "forget d", "forget e"} {
+	for _, want := range []string{"disk of a", "b refuses writes", "disk of c", "d is gone", "e is gone", "remove d", "remove e"} {
 		if !strings.Contains(verdict, want) {
 			t.Errorf("%q is missing:\n%s", want, verdict)
 		}

@@ -14,7 +14,7 @@ type panel struct{ title, unit, legend, query string }
 var overview = []panel{
 	{"Alerts", "none", "{{name}}", `max by (name) (troupe_alert{}) or on () label_replace(vector(0), "name", "none", "", "")`},
 	{"Nodes", "none", "{{state}}", `max by (state) (troupe_nodes{})`},
-	{"Nodes that have each key", "none", "at least", `min(troupe_copies_in_sync{})`},
+	{"Nodes that have each key", "none", "at least", `min(troupe_replicas_in_sync{})`},
 	{"Commands", "ops", "{{cmd}}", `topk(10, sum by (cmd) (rate(redis_commands_total{}[])))`},
 	{"Latency, 99th percentile", "s", "{{instance}}", `histogram_quantile(0.99, sum by (instance, le) (rate(troupe_request_seconds_bucket{}[])))`},
 	{"Memory in use", "percentunit", "{{instance}}", `redis_memory_used_bytes{} / redis_memory_max_bytes{}`},

@@ -14,11 +14,11 @@ var severities = map[health.Level]string{health.Warn: "warning", health.Critical
 var rules = []struct{ name, query, lasting, severity, summary, cure string }{
 	{"TroupeAlert", `max by (job, name, severity) (troupe_alert) == 1`, "0s", "{{ $labels.severity }}",
 		"Troupe has raised the alert {{ $labels.name }}.", "`troupe cluster status --host HOST --port PORT` and the page of any node say what it costs, and what helps."},
-	{"TroupeNodeSilent", `up == 0 and on (job, instance) max_over_time(troupe_build_info[1d])`, "1m", "warning",
+	{"TroupeNodeDown", `up == 0 and on (job, instance) max_over_time(troupe_build_info[1d])`, "1m", "warning",
 		"{{ $labels.instance }} does not answer Prometheus.", "Start it again. `troupe cluster status --host HOST --port PORT` at another node says whether its keys are served."},
-	{"TroupeClusterSilent", `max by (job) (up) == 0 and on (job) max_over_time(troupe_build_info[1d])`, "1m", "critical",
+	{"TroupeClusterDown", `max by (job) (up) == 0 and on (job) max_over_time(troupe_build_info[1d])`, "1m", "critical",
 		"No node of {{ $labels.job }} answers Prometheus.", "Start the nodes again, in any order."},
-	{"TroupeKeysNotServed", `redis_cluster_state == 0 and on (job, instance) troupe_build_info`, "30s", "critical",
+	{"TroupeKeysUnavailable", `redis_cluster_state == 0 and on (job, instance) troupe_build_info`, "30s", "critical",
 		"{{ $labels.instance }} cannot answer for all keys.", "Start again the nodes that `troupe cluster status --host HOST --port PORT` names."},
 }
 

@@ -93,8 +93,8 @@ var redisMetrics = []metric{
 // own are what Redis has no name for: troupe_.
 var troupeMetrics = []metric{
 	{"troupe_recovered_panics", "recovered_panics_total", counter, "Defects that the node has met and survived: please report them"},
-	{"troupe_copies", "copies_wanted", gauge, "On how many nodes each key is to be"},
-	{"troupe_copies_in_sync", "copies_in_sync", gauge, "On how many nodes each key is at least"},
+	{"troupe_replication_factor", "replication_factor", gauge, "On how many nodes each key is to be"},
+	{"troupe_replicas_in_sync", "replicas_in_sync", gauge, "On how many nodes each key is at least"},
 	{"troupe_commands_inline", "commands_inline_total", counter, "Commands over several shards that ran at once"},
 	{"troupe_sagas_by_messages", "sagas_total", counter, "Commands over several shards that ran by messages"},
 	{"troupe_gc_pause_max_us", "gc_pause_max_microseconds", gauge, "The longest pause for the collection of garbage"},

@@ -137,7 +137,7 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 	switch {
 	case len(args) == 1 && action == "data":
 		return im.receive(args[0])
-	case len(args) == 1 && (action == "look" || action == "start"):
+	case len(args) == 1 && (action == "inspect" || action == "start"):
 		u, err := ParseURL(string(args[0]))
 		if err != nil {
 			return Status{}, err
@@ -146,7 +146,7 @@ func (im *Importer) runAction(action string, args [][]byte, requestedBy string) 
 		if err != nil {
 			return Status{}, err
 		}
-		if action == "look" {
+		if action == "inspect" {
 			return Status{Phase: None, Source: v.Source}, nil
 		}
 		return Status{Phase: Connecting, Source: v.Source}, im.follow(u, requestedBy)

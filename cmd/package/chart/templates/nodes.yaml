@@ -44,7 +44,7 @@ spec:
             # It stays the same from three replicas on, so that scaling restarts no pod.
             - --bootstrap-expect={{ .Values.replicas | min 3 | max 1 }}
             - --shards={{ .Values.shards }}
-            - --copies={{ .Values.copies }}
+            - --replication-factor={{ .Values.replicationFactor }}
             {{- range $port, $number := .Values.ports }}
             - --{{ ternary "port" (printf "%s-port" $port) (eq $port "redis") }}={{ $number }}
             {{- end }}

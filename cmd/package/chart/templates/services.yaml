@@ -10,7 +10,7 @@ spec:
   selector: {{ include "troupe.labels" . }}
   ports:
     - {name: redis, port: {{ .Values.ports.redis }}}
-    - {name: slots, port: {{ .Values.ports.slots }}}
+    - {name: slots, port: {{ .Values.ports.clusterMode }}}
 ---
 # Nodes find each other by this name, also before they are ready.
 apiVersion: v1

@@ -36,7 +36,7 @@ function NodeColumn({ n, most, mean }) {
   return html`<div class=${'nd' + (gone || old ? ' off' : '')} id=${'node-' + n.number}><h3>${n.name}<span class=${gone ? 'bt' : 'q'}>${about}</span></h3>
     <div class="kv"><span class="q">CPU</span><b>${Math.round(100 * s.cpu / (n.processors || 1))} %</b><${Bar} part=${s.cpu / (n.processors || 1)}/>
     <span class="q">Memory</span><span><b>${bytes(s.memory)}</b> of ${bytes(n.limit)}</span><${Bar} part=${s.memory / (n.limit || 1)}/>
-    <span class="q">Load</span><span><b>${si(s.commands)}</b>/s</span><span class="r">${gone ? html`<${Do} command=${'TROUPE FORGET ' + n.name}>Forget<//>` :
+    <span class="q">Load</span><span><b>${si(s.commands)}</b>/s</span><span class="r">${gone ? html`<${Do} command=${'TROUPE REMOVE ' + n.name}>Forget<//>` :
       v.nodes.length > 1 && n.state == 'up' && html`<${Do} command=${'TROUPE DRAIN ' + n.name}>Drain<//>`}</span></div>
     <h4>${plural(own.length, 'shard')} ${gone && own.length ? 'not served' : 'served'}</h4><${ShardField} list=${own} kind=${served} most=${most} mean=${mean}/>
     ${v.copies > 1 && !gone && !n.witness && html`<h4>${copies.length ? `Copies of ${plural(copies.length, 'shard')}` : 'No copies'}${filling.length ? html`, <b class="wt">${filling.map(o => o.name).join(', ')} being copied</b>` : ''}</h4>

@@ -63,7 +63,7 @@ function download() {
 
 export function Log() {
   every(2, () => getJSON('/log').then(all => { lines.value = all; denied.log.value = false }, e => { denied.log.value = e.cause == 403 }))
-  if (denied.log.value) return html`<${Denied} what="log" needs="all keys and TROUPE FIGURES"/>`
+  if (denied.log.value) return html`<${Denied} what="log" needs="all keys and TROUPE STATS"/>`
   const shown = lines.value.filter(l => [time(l.at), l.node, l.say, l.more].join(' ').toLowerCase().includes(word.value.toLowerCase())).slice(0, 500)
   return html`<${Lead} say=${!word.value ? 'What all nodes have said.' : `${plural(shown.length, 'line')} with this word.`} why="The latest first">
       <input class="box" placeholder="Word, node or time" aria-label="Filter" value=${word.value} onInput=${e => { word.value = e.target.value }}/><button class="btn safe" onClick=${download}>Download</button><//>
