@@ -53,13 +53,13 @@ func FuzzArguments(f *testing.F) {
 				}
 				args[0] = []byte(fuzzed[sum%len(fuzzed)].Name)
 			}
-			n.oneReply(t, args)
+			n.checkSingleReply(t, args)
 		}
 	})
 }
 
 // oneReply runs a command, if a gateway would, and checks the form of its reply.
-func (n *localNode) oneReply(t *testing.T, args [][]byte) {
+func (n *localNode) checkSingleReply(t *testing.T, args [][]byte) {
 	info, failed := n.env.Table.Resolve(args)
 	if failed != "" || info.Route == command.RouteLocal {
 		return
@@ -75,13 +75,13 @@ func (n *localNode) oneReply(t *testing.T, args [][]byte) {
 			}
 		}
 		rest := out.Buf
-		for owed := 1; owed > 0; owed-- {
+		for pending := 1; pending > 0; pending-- {
 			if len(rest) == 0 {
 				t.Fatalf("%q: a reply ends early: %q", args, out.Buf)
 			}
 			var v reply.Value
 			if v, rest = reply.Parse(rest); v.Len > 0 {
-				owed += v.Len
+				pending += v.Len
 			}
 		}
 		if len(rest) != 0 {

@@ -12,7 +12,7 @@ import (
 // pairs of keys, in one shard of four and in two.
 var keyPairs = [][2]string{{"{t}from", "{t}to"}, {"a", "b"}}
 
-func TestKeyPairsLieAsTheyShould(t *testing.T) {
+func TestKeyPairsShardPlacement(t *testing.T) {
 	n := newLocalNode(t, 4)
 	for i, p := range keyPairs {
 		if same := n.env.ShardOf([]byte(p[0])) == n.env.ShardOf([]byte(p[1])); same != (i == 0) {
@@ -21,7 +21,7 @@ func TestKeyPairsLieAsTheyShould(t *testing.T) {
 	}
 }
 
-func TestCountingPrograms(t *testing.T) {
+func TestMultiKeyCounts(t *testing.T) {
 	n := newLocalNode(t, 4)
 	n.do("MSET a 1 b 2 c 3 d 4")
 	n.events = nil
@@ -109,7 +109,7 @@ func TestDatabases(t *testing.T) {
 	n.expect("KEYS *", "*0")
 	n.db = 1
 	n.expect("DBSIZE", ":3")
-	n.expect("KEYS [ac]", sorted(n.do("KEYS [ac]"), "*2 $1 a $1 c", "*2 $1 c $1 a"))
+	n.expect("KEYS [ac]", oneOf(n.do("KEYS [ac]"), "*2 $1 a $1 c", "*2 $1 c $1 a"))
 	n.expect("SWAPDB 1 16", "-ERR DB index is out of range")
 	n.expect("SWAPDB x 1", "-ERR invalid first DB index")
 	n.expect("SWAPDB 1 x", "-ERR invalid second DB index")
@@ -123,7 +123,7 @@ func TestDatabases(t *testing.T) {
 }
 
 // sorted returns got if it is one of the choices, else the first of them.
-func sorted(got string, choices ...string) string {
+func oneOf(got string, choices ...string) string {
 	if slices.Contains(choices, got) {
 		return got
 	}
@@ -204,7 +204,7 @@ func TestScan(t *testing.T) {
 	}
 }
 
-func TestScanRefusals(t *testing.T) {
+func TestScanArgumentErrors(t *testing.T) {
 	n := newLocalNode(t, 2)
 	n.do("SET k v")
 	for _, s := range [][2]string{

@@ -12,13 +12,13 @@ import (
 )
 
 // tripwire makes a shard panic when a key of it expires.
-type tripwire struct{}
+type panicOnExpiry struct{}
 
-func (tripwire) Expired(*keyspace.Key) { panic("stumbled") }
+func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
 
 // TestInlineIsUndoneByAPanic: whatever a call has done before its handler panics, on
 // whichever shard, is undone.
-func TestInlineIsUndoneByAPanic(t *testing.T) {
+func TestInlinePanicRollsBack(t *testing.T) {
 	n := newLocalNode(t, 8)
 	panics := func(what string, run func() string) {
 		t.Helper()
@@ -33,7 +33,7 @@ func TestInlineIsUndoneByAPanic(t *testing.T) {
 	}
 	for _, h := range n.env.Shards {
 		h.Engine.KS.ActiveExpiryOff = true
-		h.Engine.KS.Events = tripwire{}
+		h.Engine.KS.Events = panicOnExpiry{}
 	}
 	n.expect("MSET a 1 b 2 c 3", "+OK")
 	n.expect("RPUSH list x", ":1")
@@ -58,9 +58,9 @@ func TestScriptsRespectLocks(t *testing.T) {
 		Work: engine.Work{Locks: []engine.Lock{{Key: locks.Key{Name: "locked"}}}},
 	})
 	for _, call := range []string{"'SET','locked',1", "'RENAME','from','locked'", "'RENAME','locked','from'", "'COPY','from','locked'"} {
-		args := scriptOf("return redis.call("+call+")", "0")
-		row, _ := n.env.Table.Resolve(args)
-		if n.runner.Inline(&saga.Call{Cmd: row, Args: args, Now: n.now, Out: &reply.Writer{Proto: reply.RESP2}}) {
+		args := evalArgs("return redis.call("+call+")", "0")
+		spec, _ := n.env.Table.Resolve(args)
+		if n.runner.Inline(&saga.Call{Cmd: spec, Args: args, Now: n.now, Out: &reply.Writer{Proto: reply.RESP2}}) {
 			t.Errorf("%s ran", call)
 		}
 	}

@@ -34,7 +34,7 @@ func TestMoveElement(t *testing.T) {
 	n.expectEvents("lpush c@0", "lpop b@0", "rpush c@0", "rpop b@0", "del b@0", "rpush c@0", "rpop c@0")
 }
 
-func TestMoveChecksBeforeItChanges(t *testing.T) {
+func TestMoveValidatesBeforeWriting(t *testing.T) {
 	n := newLocalNode(t, 5)
 	n.do("SET s v")
 	n.do("RPUSH l a")
@@ -89,24 +89,24 @@ func (n *localNode) blockOn(line string) (string, *saga.Blocked) {
 	if errReply != "" {
 		n.t.Fatal(errReply)
 	}
-	var why *saga.Blocked
+	var blocked *saga.Blocked
 	out := &reply.Writer{Proto: n.proto}
-	n.inline(&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: out, Block: func(b *saga.Blocked) { why = b }})
+	n.inline(&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: out, Block: func(b *saga.Blocked) { blocked = b }})
 	for _, arg := range args {
 		clear(arg) // the connection's buffer is used again
 	}
-	return flat(out), why
+	return flattenReply(out), blocked
 }
 
 // waiting returns the names of shards' keys that are awaited.
-func (n *localNode) waiting() (keys int) {
+func (n *localNode) blockedKeys() (keys int) {
 	for _, h := range n.env.Shards {
 		keys += h.Engine.Waiting()
 	}
 	return keys
 }
 
-func TestBlockingPopTakesWhatIsThere(t *testing.T) {
+func TestBlockingPopReturnsAvailableElement(t *testing.T) {
 	n := newLocalNode(t, 5)
 	n.do("RPUSH b 1 2 3 4")
 	for _, c := range []struct{ line, want string }{
@@ -116,8 +116,8 @@ func TestBlockingPopTakesWhatIsThere(t *testing.T) {
 		{"BLMOVE a b LEFT RIGHT 0", "$1 3"},
 		{"BLMPOP 0 2 a b LEFT COUNT 9", "*2 $1 b *2 $1 2 $1 3"},
 	} {
-		if got, why := n.blockOn(c.line); got != c.want || why != nil {
-			t.Errorf("%s\n got %s, blocked %v\nwant %s", c.line, got, why != nil, c.want)
+		if got, blocked := n.blockOn(c.line); got != c.want || blocked != nil {
+			t.Errorf("%s\n got %s, blocked %v\nwant %s", c.line, got, blocked != nil, c.want)
 		}
 	}
 }
@@ -130,19 +130,19 @@ func TestBlockedPopIsServedOnce(t *testing.T) {
 		{"BLMPOP 2.5 3 k1 k2 k3 LEFT", "RPUSH k2 a b", "*2 $2 k2 *1 $1 a ", "*1 $1 b"},
 	} {
 		n := newLocalNode(t, 5)
-		got, why := n.blockOn(c.line)
-		if got != "" || why == nil {
-			t.Fatalf("%s: got %q, blocked %v", c.line, got, why != nil)
+		got, blocked := n.blockOn(c.line)
+		if got != "" || blocked == nil {
+			t.Fatalf("%s: got %q, blocked %v", c.line, got, blocked != nil)
 		}
-		if keys := string(slices.Concat(why.Keys...)); keys != "k1k2k3" || n.waiting() != 3 || why.Resume {
-			t.Errorf("%s: waits for %s at %d keys, resume %v", c.line, keys, n.waiting(), why.Resume)
+		if keys := string(slices.Concat(blocked.Keys...)); keys != "k1k2k3" || n.blockedKeys() != 3 || blocked.Resume {
+			t.Errorf("%s: waits for %s at %d keys, resume %v", c.line, keys, n.blockedKeys(), blocked.Resume)
 		}
-		if why.Timeout != 2500 || string(why.TimedOut) != "*-1\r\n" || why.DB != 0 {
-			t.Errorf("%s: %d ms, then %q, db %d", c.line, why.Timeout, why.TimedOut, why.DB)
+		if blocked.Timeout != 2500 || string(blocked.TimedOut) != "*-1\r\n" || blocked.DB != 0 {
+			t.Errorf("%s: %d ms, then %q, db %d", c.line, blocked.Timeout, blocked.TimedOut, blocked.DB)
 		}
 		var replies []string
-		why.Waiter.Claim = func() bool { return len(replies) == 0 }
-		why.Waiter.Done = func(b []byte) { replies = append(replies, strings.ReplaceAll(string(b), "\r\n", " ")) }
+		blocked.Waiter.Claim = func() bool { return len(replies) == 0 }
+		blocked.Waiter.Done = func(b []byte) { replies = append(replies, strings.ReplaceAll(string(b), "\r\n", " ")) }
 		n.do(c.push)
 		n.do("RPUSH k3 other")
 		if want := []string{c.want}; !slices.Equal(replies, want) {
@@ -157,32 +157,32 @@ func TestBlockedMoveWaitsForItsSource(t *testing.T) {
 	n := newLocalNode(t, 5)
 	n.db, n.proto = 3, reply.RESP3
 	for _, line := range []string{"BLMOVE src dst LEFT RIGHT 0", "BRPOPLPUSH src dst 0"} {
-		got, why := n.blockOn(line)
-		if got != "" || why == nil {
-			t.Fatalf("%s: got %q, blocked %v", line, got, why != nil)
+		got, blocked := n.blockOn(line)
+		if got != "" || blocked == nil {
+			t.Fatalf("%s: got %q, blocked %v", line, got, blocked != nil)
 		}
-		if !why.Resume || len(why.Keys) != 1 || string(why.Keys[0]) != "src" || why.DB != 3 || why.Timeout != 0 {
-			t.Errorf("%s: blocked as %+v", line, why)
+		if !blocked.Resume || len(blocked.Keys) != 1 || string(blocked.Keys[0]) != "src" || blocked.DB != 3 || blocked.Timeout != 0 {
+			t.Errorf("%s: blocked as %+v", line, blocked)
 		}
-		if why.Waiter.Kind != keyspace.List || why.Waiter.Proto != reply.RESP3 || string(why.TimedOut) != "_\r\n" {
-			t.Errorf("%s: waits as %+v, then %q", line, why.Waiter, why.TimedOut)
+		if blocked.Waiter.Kind != keyspace.List || blocked.Waiter.Proto != reply.RESP3 || string(blocked.TimedOut) != "_\r\n" {
+			t.Errorf("%s: waits as %+v, then %q", line, blocked.Waiter, blocked.TimedOut)
 		}
 	}
-	if keys := n.waiting(); keys != 1 {
+	if keys := n.blockedKeys(); keys != 1 {
 		t.Errorf("%d keys awaited", keys)
 	}
 }
 
 // In EXEC nothing waits: the answer is that of a timeout, except that a move's
 // is a null of its own.
-func TestNoWaitInExec(t *testing.T) {
+func TestExecNeverBlocks(t *testing.T) {
 	n := newLocalNode(t, 5)
 	got := n.exec(nil, "BLPOP a 0", "BRPOP a b 0", "BLMOVE a b LEFT LEFT 0", "BRPOPLPUSH a b 0", "BLMPOP 0 1 a LEFT",
 		"BLMOVE a a LEFT LEFT 0", "RPUSH a x", "BLPOP a 0")
 	if want := "*8 *-1 *-1 $-1 $-1 *-1 $-1 :1 *2 $1 a $1 x"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if keys := n.waiting(); keys != 0 {
+	if keys := n.blockedKeys(); keys != 0 {
 		t.Errorf("%d keys awaited", keys)
 	}
 }
@@ -192,8 +192,8 @@ func TestBlockingWrongTypes(t *testing.T) {
 	n.do("SET s v")
 	n.do("RPUSH l a")
 	for _, line := range []string{"BLPOP none s l 0", "BLMOVE s l LEFT LEFT 0", "BLMOVE l s LEFT LEFT 0", "BRPOPLPUSH s s 0"} {
-		if got, why := n.blockOn(line); got != "-"+string(reply.ErrWrongType) || why != nil {
-			t.Errorf("%s: got %s, blocked %v", line, got, why != nil)
+		if got, blocked := n.blockOn(line); got != "-"+string(reply.ErrWrongType) || blocked != nil {
+			t.Errorf("%s: got %s, blocked %v", line, got, blocked != nil)
 		}
 	}
 	n.expect("LLEN l", ":1")
@@ -240,8 +240,8 @@ func TestTimeouts(t *testing.T) {
 		if c.refusal != "" {
 			want = "-" + string(c.refusal)
 		}
-		if ms != c.ms || flat(out) != want {
-			t.Errorf("%.20q: %d ms %q, want %d %q", c.text, ms, flat(out), c.ms, want)
+		if ms != c.ms || flattenReply(out) != want {
+			t.Errorf("%.20q: %d ms %q, want %d %q", c.text, ms, flattenReply(out), c.ms, want)
 		}
 	}
 }
@@ -266,7 +266,7 @@ func BenchmarkMoveElement(b *testing.B) {
 	}
 }
 
-func BenchmarkBlockingPopAtOnce(b *testing.B) {
+func BenchmarkBlockingPopWithoutWait(b *testing.B) {
 	n := newLocalNode(b, 16)
 	n.config.Notify = 0
 	n.do("RPUSH a stays")

@@ -28,7 +28,7 @@ type localNode struct {
 	db        int
 	proto     uint8
 	events    []string // "event key@db"
-	meanwhile func()   // runs while an order is on its way
+	onRequest func()   // runs while an order is on its way
 }
 
 type localEffects localNode
@@ -40,7 +40,7 @@ func (n *localEffects) Notify(db int, _ engine.Class, event string, key []byte) 
 func (n *localEffects) Wound(engine.SagaID) {}
 
 // selectRow stands for the gateway's SELECT.
-var selectRow = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
+var selectSpec = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
 // localConn stands for a gateway's connection.
 type localConn struct{}
@@ -55,12 +55,12 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	t.Helper()
 	n := &localNode{t: t, config: engine.DefaultConfig(), now: enginetest.StartTime, proto: reply.RESP2}
 	n.config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
-	var rows []*command.Spec
+	var specs []*command.Spec
 	for _, c := range Commands() {
-		rows = append(rows, c.Spec)
+		specs = append(specs, c.Spec)
 	}
-	mine := enginetest.Specs(shard.Commands())
-	table, err := command.NewTable(mine, topLevel(rows), []*command.Spec{&selectRow})
+	shardSpecs := enginetest.Specs(shard.Commands())
+	table, err := command.NewTable(shardSpecs, topLevel(specs), []*command.Spec{&selectSpec})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,8 +90,8 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 }
 
 // topLevel leaves out subcommands whose containers are elsewhere.
-func topLevel(rows []*command.Spec) (top []*command.Spec) {
-	for _, r := range rows {
+func topLevel(specs []*command.Spec) (top []*command.Spec) {
+	for _, r := range specs {
 		contained := slices.ContainsFunc(shard.Commands(), func(c engine.Command) bool { return slices.Contains(c.Spec.Subs, r) })
 		if !contained {
 			top = append(top, r)
@@ -126,18 +126,18 @@ func (n *localNode) run(args [][]byte) string {
 	default:
 		n.inline(&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: out})
 	}
-	return flat(out)
+	return flattenReply(out)
 }
 
-func flat(out *reply.Writer) string {
+func flattenReply(out *reply.Writer) string {
 	return strings.TrimSuffix(strings.ReplaceAll(string(out.Buf), "\r\n", " "), " ")
 }
 
 func (n *localNode) single(info *command.Info, args [][]byte, out *reply.Writer) {
 	at := n.env.KeyAt(info, args)
-	in := slot.Of(args[at])
-	r := engine.Request{Cmd: info, DB: n.db, Slot: in, Key: at, Args: args, Out: out, Now: n.now}
-	n.env.Shards[n.env.Slots.Shard(in)].Engine.Handle(&r)
+	keySlot := slot.Of(args[at])
+	r := engine.Request{Cmd: info, DB: n.db, Slot: keySlot, Key: at, Args: args, Out: out, Now: n.now}
+	n.env.Shards[n.env.Slots.Shard(keySlot)].Engine.Handle(&r)
 }
 
 func (n *localNode) inline(call *saga.Call) {
@@ -179,7 +179,7 @@ func (n *localNode) exec(watches []saga.Watch, lines ...string) string {
 		call.Queue = append(call.Queue, saga.Queued{Cmd: info, Args: args})
 	}
 	n.inline(call)
-	return flat(out)
+	return flattenReply(out)
 }
 
 // watch begins to watch a key.
@@ -187,10 +187,10 @@ func (n *localNode) watch(db int, key string) saga.Watch {
 	n.t.Helper()
 	out := &reply.Writer{}
 	args := [][]byte{nil, []byte(key)}
-	home := n.db
+	savedDB := n.db
 	n.db = db
 	n.single(n.env.Find("~watch"), args, out)
-	n.db = home
+	n.db = savedDB
 	v, _ := reply.Parse(out.Buf)
 	return saga.Watch{DB: db, Key: []byte(key), Version: v.Int}
 }

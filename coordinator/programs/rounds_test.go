@@ -20,9 +20,9 @@ func TestRoundTrips(t *testing.T) {
 	} {
 		n.do(line)
 	}
-	away := *n.env.Topology.Load() // the coordinator is on another node
-	away.Self, away.Members = 2, append(away.Members, topology.Member{Number: 2, IncarnationID: 2})
-	n.env.Topology = topology.NewStore(&away)
+	topo := *n.env.Topology.Load() // the coordinator is on another node
+	topo.Self, topo.Members = 2, append(topo.Members, topology.Member{Number: 2, IncarnationID: 2})
+	n.env.Topology = topology.NewStore(&topo)
 	for i, line := range []string{
 		"MGET a b", "EXISTS a b", "TOUCH a b", "LCS a b", "LCS a b IDX", "SINTER s1 s2", "SINTER s1 s2 s3", "SINTERCARD 2 s1 s2", "SINTERCARD 2 s1 s2 LIMIT 1",
 		"SUNION s1 s2", "SDIFF s1 s2 s3", "ZUNION 2 z1 z2", "ZINTER 2 z1 z2", "ZINTERCARD 2 z1 z2", "ZDIFF 2 z1 z2 WITHSCORES", "PFCOUNT h1 h2", "DUMP a",
@@ -37,7 +37,7 @@ func TestRoundTrips(t *testing.T) {
 		for _, w := range strings.Split(line, " ") {
 			args = append(args, []byte(w))
 		}
-		d := n.byMessages(engine.SagaID(i+1), args)
+		d := n.runCoordinated(engine.SagaID(i+1), args)
 		rounds, limit := slices.IndexFunc(d.kinds, func(k string) bool { return k == "reply" || k == "commit 0" }), 2
 		if n.env.Table.Lookup(args[0]).Flags&command.ReadOnly != 0 {
 			limit = 1

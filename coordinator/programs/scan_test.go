@@ -10,7 +10,7 @@ import (
 
 // TestScanByMessages: a scan that asks several shards at once meets each key once, and no page
 // has twice of what was asked for.
-func TestScanByMessages(t *testing.T) {
+func TestScanCoordinated(t *testing.T) {
 	const keys = 100
 	n := newLocalNode(t, 8)
 	for i := range keys {
@@ -19,7 +19,7 @@ func TestScanByMessages(t *testing.T) {
 	for count := 1; count <= 2*keys; count *= 2 {
 		visited := map[string]bool{}
 		for cursor, page := "0", 1; page == 1 || cursor != "0"; page++ {
-			reply := n.byMessages(engine.SagaID(page), [][]byte{[]byte("SCAN"), []byte(cursor), []byte("COUNT"), fmt.Append(nil, count)}).reply
+			reply := n.runCoordinated(engine.SagaID(page), [][]byte{[]byte("SCAN"), []byte(cursor), []byte("COUNT"), fmt.Append(nil, count)}).reply
 			args := strings.Fields(reply) // *2 $n cursor *n, and $n before each name
 			cursor = args[2]
 			if found := (len(args) - 4) / 2; found >= 2*count {

@@ -196,7 +196,7 @@ func TestSetAlgebraModel(t *testing.T) {
 }
 
 // TestLimitedCardOfLargeSets walks a table in several chunks.
-func TestLimitedCardOfLargeSets(t *testing.T) {
+func TestSInterCardLimitOnLargeSets(t *testing.T) {
 	n := newLocalNode(t, 3)
 	for i := range 20 {
 		a, b := "SADD a", "SADD b"
@@ -230,12 +230,12 @@ func TestMemberIndex(t *testing.T) {
 }
 
 // TestMemberIndexOfEqualTags puts "a" where a member with the tag of "b" would be.
-func TestMemberIndexOfEqualTags(t *testing.T) {
+func TestMemberIndexTagCollision(t *testing.T) {
 	x, base := newMemberIndex(&saga.Tx{Now: 1}, 2), []byte("$1\r\na\r\n")
 	b, encoded := []byte("b"), []byte("$1\r\nb\r\n")
-	place, tag := x.find(base, b, encoded)
-	*place = tag<<offsetBits | 1
-	if place, _ = x.find(base, b, encoded); *place != 0 {
+	bucket, tag := x.find(base, b, encoded)
+	*bucket = tag<<offsetBits | 1
+	if bucket, _ = x.find(base, b, encoded); *bucket != 0 {
 		t.Error("another member with the same tag is taken for it")
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // TestSortRanked: the order of keys is that of what they were made of, however many
 // there are.
-func TestSortRanked(t *testing.T) {
+func TestSortByKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		scores := rapid.SliceOfN(rapid.Float64(), 0, 3*minRadixSort).Draw(t, "scores")
 		list := make([]sortItem, len(scores))
@@ -41,7 +41,7 @@ func TestSortIsStable(t *testing.T) {
 	n.expect("SORT l BY w_* ALPHA DESC", "*4 $1 4 $1 1 $1 3 $1 2")
 }
 
-func TestReadPattern(t *testing.T) {
+func TestParseSortPattern(t *testing.T) {
 	for text, want := range map[string]sortPattern{
 		"#":         {kind: patternElement},
 		"":          {kind: patternConstant},

@@ -90,13 +90,13 @@ func TestLCSModel(t *testing.T) {
 		if len(text) > 1 {
 			common = text[1]
 		}
-		if len(common) != want || !subsequence(common, a) || !subsequence(common, b) {
+		if len(common) != want || !isSubsequence(common, a) || !isSubsequence(common, b) {
 			rt.Fatalf("%q is not a longest common subsequence of %q and %q", common, a, b)
 		}
 	})
 }
 
-func subsequence(part, whole string) bool {
+func isSubsequence(part, whole string) bool {
 	for _, c := range part {
 		i := strings.IndexRune(whole, c)
 		if i < 0 {
@@ -177,7 +177,7 @@ func manyKeys(name, value string) string {
 	return line
 }
 
-func TestManyKeysAllocateNothing(t *testing.T) {
+func TestMultiKeyCommandsDoNotAllocate(t *testing.T) {
 	n := newLocalNode(t, 8)
 	n.config.Notify = 0
 	for _, line := range []string{manyKeys("MSET", "0123456789"), manyKeys("MGET", ""), manyKeys("EXISTS", ""), manyKeys("TOUCH", "")} {
@@ -206,18 +206,18 @@ func BenchmarkTenKeys(b *testing.B) {
 }
 
 // By messages a result is stored after its program has ended, when others may have taken the memory that the program gave back.
-func TestBitopKeepsItsResult(t *testing.T) {
+func TestBitopResultOutlivesProgram(t *testing.T) {
 	n := newLocalNode(t, 8)
 	text := strings.Repeat("a", 2*data.MinExtentSize+5)
 	n.do("SET a " + text)
 	n.do("SET b " + strings.Repeat("b", data.MinExtentSize+1))
-	n.meanwhile = func() {
+	n.onRequest = func() {
 		other := data.NewExtent(len(text))
 		copy(other.Bytes(), "another client's value")
 		other.Release()
 	}
 	for i, c := range []struct{ op, both, rest string }{{"OR", "c", "a"}, {"AND", "`", "\x00"}, {"XOR", "\x03", "a"}} {
-		n.byMessages(engine.SagaID(i+1), bytes.Fields([]byte("BITOP "+c.op+" c b a")))
+		n.runCoordinated(engine.SagaID(i+1), bytes.Fields([]byte("BITOP "+c.op+" c b a")))
 		if got := n.do("GET c"); !strings.HasSuffix(got, " "+strings.Repeat(c.both, data.MinExtentSize+1)+strings.Repeat(c.rest, data.MinExtentSize+4)) {
 			t.Errorf("%s: %.40q", c.op, got)
 		}

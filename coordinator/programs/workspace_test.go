@@ -19,16 +19,16 @@ import (
 
 // courier carries a coordinator's orders to the participants of its node, and what shards say
 // back.
-type courier struct {
+type loopback struct {
 	n            *localNode
 	c            *saga.Coordinator
 	participants *participant.Participants
-	answers      []*engine.SagaResponse
+	responses    []*engine.SagaResponse
 	kinds        []string // of the orders, as "run 2": with so many steps
 	reply        string
 }
 
-func (d *courier) SendRequest(_ topology.MemberNumber, _ topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (d *loopback) SendRequest(_ topology.MemberNumber, _ topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	kind, steps := map[engine.RequestKind]string{engine.RequestRun: "run", engine.RequestCommit: "commit", engine.RequestAbort: "abort"}[o.Kind], 0
 	if len(o.Participants) > 0 {
 		kind = "prepare"
@@ -37,55 +37,55 @@ func (d *courier) SendRequest(_ topology.MemberNumber, _ topology.IncarnationID,
 		steps += len(w.Steps)
 	}
 	d.kinds = append(d.kinds, fmt.Sprint(kind, " ", steps))
-	if d.n.meanwhile != nil {
-		d.n.meanwhile()
+	if d.n.onRequest != nil {
+		d.n.onRequest()
 	}
 	return d.participants.Handle(o)
 }
 
 // Self implements participant.Host: in tests all shards are at the first process.
-func (d *courier) Self() topology.IncarnationID { return 1 }
+func (d *loopback) Self() topology.IncarnationID { return 1 }
 
 // Do implements participant.Host.
-func (d *courier) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.HandleTask(t) }
+func (d *loopback) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.HandleTask(t) }
 
 // Prefetch implements participant.Host.
-func (d *courier) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
+func (d *loopback) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
 // Tell implements participant.Host.
-func (d *courier) SendResponse(a *engine.SagaResponse) { d.Respond(a) }
+func (d *loopback) SendResponse(a *engine.SagaResponse) { d.Respond(a) }
 
 // Ask implements participant.Host.
-func (d *courier) SendQuery(topology.IncarnationID, *engine.SagaRequest) {
+func (d *loopback) SendQuery(topology.IncarnationID, *engine.SagaRequest) {
 	panic("nobody is to be asked")
 }
 
 // Standing implements participant.Host.
-func (d *courier) Status(topology.IncarnationID) participant.Status { return participant.Up }
+func (d *loopback) Status(topology.IncarnationID) participant.Status { return participant.Up }
 
 // Heir implements participant.Host.
-func (d *courier) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
+func (d *loopback) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
 	return p, participant.Up
 }
 
 // Missing implements participant.Host.
-func (d *courier) AnyMemberMissing() bool { return false }
+func (d *loopback) AnyMemberMissing() bool { return false }
 
 // Log implements participant.Host.
-func (d *courier) Log() *changelog.Log { return nil }
+func (d *loopback) Log() *changelog.Log { return nil }
 
-func (d *courier) Respond(a *engine.SagaResponse) { d.answers = append(d.answers, a.Clone()) }
-func (d *courier) Post(func())                    { panic("nothing is to be posted") }
-func (d *courier) Blocked(*saga.Blocked)          { panic("nobody is to be blocked") }
-func (d *courier) Reply(out *reply.Writer, _ []func()) {
+func (d *loopback) Respond(a *engine.SagaResponse) { d.responses = append(d.responses, a.Clone()) }
+func (d *loopback) Post(func())                    { panic("nothing is to be posted") }
+func (d *loopback) Blocked(*saga.Blocked)          { panic("nobody is to be blocked") }
+func (d *loopback) Reply(out *reply.Writer, _ []func()) {
 	d.kinds = append(d.kinds, "reply")
-	d.reply = flat(out)
+	d.reply = flattenReply(out)
 }
 
 // byMessages runs a line as a saga whose scripts have workspaces, and returns its reply.
-func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
+func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	n.t.Helper()
-	d := &courier{n: n}
+	d := &loopback{n: n}
 	d.participants = participant.New(d, 0, saga.IncarnationOf)
 	for i, h := range n.env.Shards {
 		h.Engine.SetCoordinators(i, d)
@@ -103,9 +103,9 @@ func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
 	}
 	d.c = n.env.NewCoordinator(id, &saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: &reply.Writer{Proto: n.proto}}, d, nil)
 	d.c.Start()
-	for len(d.answers) > 0 {
-		a := d.answers[0]
-		d.answers = d.answers[1:]
+	for len(d.responses) > 0 {
+		a := d.responses[0]
+		d.responses = d.responses[1:]
 		a.From = d.Self()
 		d.c.HandleResponse(a)
 	}
@@ -121,9 +121,9 @@ func (n *localNode) byMessages(id engine.SagaID, args [][]byte) *courier {
 }
 
 // prepares tells whether an order has asked to prepare what was done on a workspace.
-func prepares(order string) bool { return strings.HasPrefix(order, "prepare ") }
+func isPrepare(kind string) bool { return strings.HasPrefix(kind, "prepare ") }
 
-func scriptOf(text string, fields ...string) [][]byte {
+func evalArgs(text string, fields ...string) [][]byte {
 	args := [][]byte{[]byte("EVAL"), []byte(text)}
 	for _, w := range fields {
 		args = append(args, []byte(w))
@@ -163,7 +163,7 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 		if test.name == "would write" {
 			n.do("DEL to")
 		}
-		if d := n.byMessages(7, scriptOf(test.text, "3", "from", "to", "neither")); !slices.Equal(d.kinds, test.kinds) {
+		if d := n.runCoordinated(7, evalArgs(test.text, "3", "from", "to", "neither")); !slices.Equal(d.kinds, test.kinds) {
 			t.Errorf("%s: %q, and the reply %s", test.name, d.kinds, d.reply)
 		}
 	}
@@ -171,19 +171,19 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 }
 
 // What is too large for a workspace, or may end while the saga does, stays where it is.
-func TestNotInWorkspaces(t *testing.T) {
+func TestKeysExcludedFromWorkspace(t *testing.T) {
 	n := newLocalNode(t, 8)
 	n.do("SET large " + strings.Repeat("x", saga.MaxWorkspaceValue+1))
 	n.do("SET soon 1 PX 9999")
 	n.do("SET late 1 PX 10000")
 	for i, name := range []string{"large", "soon", "late"} {
-		d := n.byMessages(engine.SagaID(i+1), scriptOf("return redis.call('APPEND', KEYS[1], 'y')", "1", name))
+		d := n.runCoordinated(engine.SagaID(i+1), evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", name))
 		inWorkspace := slices.Contains(d.kinds, "prepare 1")
 		if want := name == "late"; inWorkspace != want {
 			t.Errorf("%s: %q", name, d.kinds)
 		}
 	}
-	d := n.byMessages(4, scriptOf("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much", strings.Repeat("x", saga.MaxWorkspaceBytes/2)))
+	d := n.runCoordinated(4, evalArgs("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much", strings.Repeat("x", saga.MaxWorkspaceBytes/2)))
 	if last := d.kinds[len(d.kinds)-3]; last != "prepare 1" {
 		t.Errorf("much: %q", d.kinds)
 	}
@@ -195,7 +195,7 @@ func TestNotInWorkspaces(t *testing.T) {
 	for _, h := range n.env.Shards {
 		h.Engine.KS.Advance(n.now + 2)
 	}
-	if d := n.byMessages(5, scriptOf("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(d.kinds, prepares) {
+	if d := n.runCoordinated(5, evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(d.kinds, isPrepare) {
 		t.Errorf("late, by another's clock: %q", d.kinds)
 	}
 	n.expect("STRLEN large", fmt.Sprint(":", saga.MaxWorkspaceValue+2))
@@ -244,12 +244,12 @@ func randomScript(rng *rand.Rand, keys []string) [][]byte {
 			fmt.Fprintf(&text, "r[#r+1] = redis.pcall(%s) ", call)
 		}
 	}
-	return scriptOf("local r = {} "+text.String()+"return r", append([]string{fmt.Sprint(len(keys))}, keys...)...)
+	return evalArgs("local r = {} "+text.String()+"return r", append([]string{fmt.Sprint(len(keys))}, keys...)...)
 }
 
 // Scripts on workspaces, by messages, do what they do inline: replies, values, expiries and
 // events.
-func TestWorkspacesAreTheSame(t *testing.T) {
+func TestWorkspaceMatchesInline(t *testing.T) {
 	for _, shards := range []int{1, 4} { // some commands are others where all keys are in one
 		t.Run(fmt.Sprint(shards), func(t *testing.T) { compareWorkspaces(t, shards) })
 	}
@@ -267,20 +267,20 @@ func compareWorkspaces(t *testing.T, shards int) {
 		}
 		args := randomScript(rng, keys)
 		a.events, b.events = nil, nil
-		d := a.byMessages(engine.SagaID(i+1), args)
+		d := a.runCoordinated(engine.SagaID(i+1), args)
 		if want := b.run(args); d.reply != want {
 			t.Fatalf("%d: %s\n got %s\nwant %s", i, args, d.reply, want)
 		}
-		if slices.ContainsFunc(d.kinds, prepares) {
+		if slices.ContainsFunc(d.kinds, isPrepare) {
 			inWorkspace++
 		}
-		if got, want := a.changes(), b.changes(); !slices.Equal(got, want) {
+		if got, want := a.writeEvents(), b.writeEvents(); !slices.Equal(got, want) {
 			t.Fatalf("%d: %s\nevents %q\nwant   %q", i, args, got, want)
 		}
 		for _, k := range append(names, "other", "u0", "u1", "u2", "large") {
-			for _, look := range []string{"~image ", "PTTL "} {
-				if got, want := a.do(look+k), b.do(look+k); got != want {
-					t.Fatalf("%d: %s\n%s%s\n got %q\nwant %q", i, args, look, k, got, want)
+			for _, query := range []string{"~image ", "PTTL "} {
+				if got, want := a.do(query+k), b.do(query+k); got != want {
+					t.Fatalf("%d: %s\n%s%s\n got %q\nwant %q", i, args, query, k, got, want)
 				}
 			}
 		}
@@ -293,7 +293,7 @@ func compareWorkspaces(t *testing.T, shards int) {
 
 // changes are the events of the last call, without those of looking at keys, which a
 // workspace does with all that are declared: that one is not there, or has come to its end.
-func (n *localNode) changes() []string {
+func (n *localNode) writeEvents() []string {
 	all := slices.DeleteFunc(slices.Clone(n.events), func(e string) bool {
 		return strings.HasPrefix(e, "keymiss") || strings.HasPrefix(e, "expired")
 	})

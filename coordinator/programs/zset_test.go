@@ -41,14 +41,14 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 	t.Helper()
 	n := &zsetNode{t: t, config: engine.DefaultConfig(), proto: reply.RESP2, now: 1e12}
 	n.config.Notify = ^(engine.NotifyNew | engine.NotifyMiss)
-	var rows []*command.Spec
+	var specs []*command.Spec
 	for _, c := range shard.Commands() {
-		rows = append(rows, c.Spec)
+		specs = append(specs, c.Spec)
 	}
 	for _, c := range Commands() {
-		rows = append(rows, c.Spec)
+		specs = append(specs, c.Spec)
 	}
-	table, err := command.NewTable(topRows(rows))
+	table, err := command.NewTable(topLevelSpecs(specs))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,14 +68,14 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 }
 
 // topRows leaves out the rows that come with their containers.
-func topRows(rows []*command.Spec) (top []*command.Spec) {
+func topLevelSpecs(specs []*command.Spec) (top []*command.Spec) {
 	sub := map[*command.Spec]bool{}
-	for _, r := range rows {
+	for _, r := range specs {
 		for _, s := range r.Subs {
 			sub[s] = true
 		}
 	}
-	for _, r := range rows {
+	for _, r := range specs {
 		if !sub[r] {
 			top = append(top, r)
 		}
@@ -183,7 +183,7 @@ func TestZsetBlocking(t *testing.T) {
 	}
 }
 
-func TestZsetBlockingRefusals(t *testing.T) {
+func TestZsetBlockingErrors(t *testing.T) {
 	n := newZsetNode(t, 2)
 	n.do("SET text x")
 	for _, c := range [][2]string{
@@ -203,7 +203,7 @@ func TestZsetBlockingRefusals(t *testing.T) {
 }
 
 // A store that a saga undoes must leave source and destination as they were.
-func TestZsetStoreUndone(t *testing.T) {
+func TestZsetStoreRollback(t *testing.T) {
 	n := newZsetNode(t, 1)
 	n.do("ZADD a 1 x 2 y")
 	n.do("ZADD dst 7 old")

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestAttempts(t *testing.T) {
+func TestLoginLimiterBlocksByAddress(t *testing.T) {
 	var a LoginLimiter
 	now := time.Now()
 	for _, remote := range []string{"10.0.0.1:1", "[::ffff:10.0.0.1]:2", "[2001:db8::1]:1", "[2001:db8::2]:1"} {

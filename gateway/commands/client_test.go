@@ -14,11 +14,11 @@ func (c *client) id() string {
 }
 
 func TestClientNames(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.expect("CLIENT GETNAME", "nil")
 	c.expect("CLIENT SETNAME me", "+OK")
 	c.expect("CLIENT GETNAME", `"me"`)
-	c.sendWords("CLIENT", "SETNAME", "not me")
+	c.sendArgs("CLIENT", "SETNAME", "not me")
 	if got := c.read(); got != "-ERR Client names cannot contain spaces, newlines or special characters." {
 		t.Error(got)
 	}
@@ -27,14 +27,14 @@ func TestClientNames(t *testing.T) {
 }
 
 func TestClientListAndInfo(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c, other := dial(t, g), dial(t, g)
 	c.expect("SELECT 3", "+OK")
 	c.match("CLIENT INFO", `^"id=\d+ addr=127.0.0.1:\d+ laddr=127.0.0.1:\d+ fd=\d+ name= age=0 idle=0 flags=N db=3 sub=0 psub=0 ssub=0 `+
 		`multi=-1 qbuf=\d+ qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\d+ events=r cmd=client\|info user=default redir=-1 resp=2\\n"$`)
 	other.expect("MULTI", "+OK")
 	other.expect("SET key value", "+QUEUED")
-	c.match("CLIENT LIST ID "+other.id2(c), `flags=x db=0 .* multi=1 .* multi-mem=11 .* obl=0 .* events=r cmd=set `)
+	c.match("CLIENT LIST ID "+other.lookupID(c), `flags=x db=0 .* multi=1 .* multi-mem=11 .* obl=0 .* events=r cmd=set `)
 	c.match("CLIENT LIST", `^"id=.*cmd=client\|list.*\\nid=.*\\n"$|^"id=.*\\nid=.*cmd=client\|list.*\\n"$`)
 	c.expect("CLIENT LIST TYPE pubsub", `""`)
 	c.expect("CLIENT LIST ID 0", `""`)
@@ -44,7 +44,7 @@ func TestClientListAndInfo(t *testing.T) {
 }
 
 // id2 returns the number of the connection without sending anything on it.
-func (c *client) id2(by *client) string {
+func (c *client) lookupID(by *client) string {
 	c.t.Helper()
 	for _, line := range strings.Split(by.do("CLIENT LIST"), `\n`) {
 		if strings.Contains(line, "addr="+c.c.LocalAddr().String()+" ") {
@@ -56,7 +56,7 @@ func (c *client) id2(by *client) string {
 }
 
 func TestClientKill(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	for range 4 { // on both loops
 		victim := dial(t, g)
@@ -89,7 +89,7 @@ func TestClientKill(t *testing.T) {
 }
 
 func TestClientReply(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	for _, line := range []string{
 		"CLIENT REPLY OFF", "SET k v", "BOGUS", "CLIENT REPLY SKIP", "DEBUG SLEEP 0.001", "EXEC", // all unanswered
 		"CLIENT REPLY ON", "GET k",
@@ -108,7 +108,7 @@ func TestClientReply(t *testing.T) {
 }
 
 func TestClientUnblock(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	for _, withError := range []bool{false, true, false, true} { // on both loops
 		blocked := dial(t, g)
@@ -136,7 +136,7 @@ func TestClientUnblock(t *testing.T) {
 }
 
 func TestIdleClientsAreClosed(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	idle, blocked, c := dial(t, g), dial(t, g), dial(t, g)
 	idle.expect("PING", "+PONG")
 	blocked.send("BLPOP nothing 0")
@@ -160,18 +160,18 @@ func TestIdleClientsAreClosed(t *testing.T) {
 }
 
 func TestOutputLimitClosesAClient(t *testing.T) {
-	g := node(t, func(c *server.Config) { c.Loops = 1 })
+	g := startNode(t, func(c *server.Config) { c.Loops = 1 })
 	c, greedy := dial(t, g), dial(t, g)
-	c.sendWords("SET", "big", strings.Repeat("x", 100_000))
+	c.sendArgs("SET", "big", strings.Repeat("x", 100_000))
 	c.read()
-	c.sendWords("CONFIG", "SET", "client-output-buffer-limit", "normal 50000 0 0")
+	c.sendArgs("CONFIG", "SET", "client-output-buffer-limit", "normal 50000 0 0")
 	c.read()
 	greedy.expect("GET big", "closed")
 	c.match("INFO stats", `client_output_buffer_limit_disconnections:1\\r`)
 }
 
 func TestClientSetinfo(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	if line := c.do("CLIENT INFO"); strings.Contains(line, "lib-name") {
 		t.Errorf("%s names a library", line)
 	}
@@ -180,15 +180,15 @@ func TestClientSetinfo(t *testing.T) {
 	c.expect("RESET", "+RESET")
 	c.match("CLIENT INFO", ` lib-name=redis-py\(x\) lib-ver=5.0\\n`)
 	c.expect("CLIENT SETINFO lib-x 1", "-ERR Unrecognized option 'lib-x'")
-	c.sendWords("CLIENT", "SETINFO", "lib-ver", "a b")
+	c.sendArgs("CLIENT", "SETINFO", "lib-ver", "a b")
 	if got := c.read(); got != "-ERR lib-ver cannot contain spaces, newlines or special characters." {
 		t.Error(got)
 	}
 }
 
 // A command with a large value is read apart from others, and waits like them.
-func TestPauseOfLargeValue(t *testing.T) {
-	g := node(t)
+func TestPauseHoldsCommandWithLargeValue(t *testing.T) {
+	g := startNode(t)
 	c, other := dial(t, g), dial(t, g)
 	other.expect("SET k 1", "+OK")
 	c.expect("CLIENT PAUSE 100000 WRITE", "+OK")

@@ -11,11 +11,11 @@ import (
 
 // TestClusterClient: a slot-aware client finds its way by what CLUSTER says.
 func TestClusterClient(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	for _, proto := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", proto), func(t *testing.T) {
 			c := redis.NewClusterClient(&redis.ClusterOptions{
-				Addrs: []string{g.ClusterModeAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1, ReadTimeout: patience,
+				Addrs: []string{g.ClusterModeAddr().String()}, Protocol: proto, ReadOnly: true, MaxRedirects: -1, ReadTimeout: testTimeout,
 			})
 			t.Cleanup(func() { c.Close() })
 			useClusterClient(t, c)
@@ -25,7 +25,7 @@ func TestClusterClient(t *testing.T) {
 
 func useClusterClient(t *testing.T, c *redis.ClusterClient) {
 	const keys = 100
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := c.FlushAll(ctx).Err(); err != nil {
 		t.Fatal(err)

@@ -23,38 +23,38 @@ import (
 
 // fakeCluster records what it is asked for.
 type fakeCluster struct {
-	mu    sync.Mutex
-	asked []string
-	fail  error
-	links []session.PeerLink
-	where func() *topology.Topology
-	keys  map[topology.MemberNumber]int64
+	mu       sync.Mutex
+	calls    []string
+	fail     error
+	links    []session.PeerLink
+	topology func() *topology.Topology
+	keys     map[topology.MemberNumber]int64
 }
 
-func (f *fakeCluster) note(format string, args ...any) error {
+func (f *fakeCluster) record(format string, args ...any) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked = append(f.asked, fmt.Sprintf(format, args...))
+	f.calls = append(f.calls, fmt.Sprintf(format, args...))
 	return f.fail
 }
 
 // took returns what was asked since it was called last.
-func (f *fakeCluster) took() string {
+func (f *fakeCluster) takeCalls() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	defer func() { f.asked = nil }()
-	return strings.Join(f.asked, ", ")
+	defer func() { f.calls = nil }()
+	return strings.Join(f.calls, ", ")
 }
 
 // know says how many keys nodes have.
-func (f *fakeCluster) know(keys map[topology.MemberNumber]int64) {
+func (f *fakeCluster) setKeyCounts(keys map[topology.MemberNumber]int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.keys = keys
 }
 
 // refuse makes the cluster answer with an error.
-func (f *fakeCluster) refuse(err error) {
+func (f *fakeCluster) setError(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.fail = err
@@ -63,22 +63,22 @@ func (f *fakeCluster) refuse(err error) {
 func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	st := session.StatusOf(f.where())
+	st := session.StatusOf(f.topology())
 	for n, keys := range f.keys {
 		st.Node(n).Keys = keys
 	}
 	return st, f.fail
 }
-func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.note("rebalance") }
+func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.record("rebalance") }
 func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
-	return f.note("drain %d", n)
+	return f.record("drain %d", n)
 }
 func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
-	return f.note("forget %d", n)
+	return f.record("forget %d", n)
 }
-func (f *fakeCluster) Recover(context.Context) error { return f.note("recover") }
+func (f *fakeCluster) Recover(context.Context) error { return f.record("recover") }
 func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
-	return f.note("move %d to %d", shard, to)
+	return f.record("move %d to %d", shard, to)
 }
 func (f *fakeCluster) Links() []session.PeerLink { return f.links }
 
@@ -87,9 +87,9 @@ func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 // clustered is a node whose directory has three members: itself, which serves all
 // that is asked for here, one that is up and one that is down.
 func clustered(t *testing.T) (*server.Gateway, *fakeCluster) {
-	g := node(t)
-	where := g.Server.Env.Topology
-	d := *where.Load()
+	g := startNode(t)
+	topo := g.Server.Env.Topology
+	d := *topo.Load()
 	d.Epoch, d.ClusterID, d.ClusterName, d.Self, d.Leader = 40, id(9), "test", 1, 2
 	d.Voters = []topology.MemberNumber{1, 2, 3}
 	d.Members = nil
@@ -105,8 +105,8 @@ func clustered(t *testing.T) (*server.Gateway, *fakeCluster) {
 		{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
 		{Primary: 3, Epoch: 4, LostAt: 900, LostKeys: 70},
 	}
-	where.Advance(&d)
-	f := &fakeCluster{where: where.Load, links: []session.PeerLink{
+	topo.Advance(&d)
+	f := &fakeCluster{topology: topo.Load, links: []session.PeerLink{
 		{Peer: 2, Up: true, Since: 11, LastReceived: 22, Unsent: 5, Allocated: 64},
 		{Peer: 2, Inbound: true, Up: true, Since: 12, LastReceived: 21},
 		{Peer: 3, Since: 13},
@@ -131,8 +131,8 @@ func TestClusterOfThree(t *testing.T) {
 		c := dialAt(t, g.ClusterModeAddr())
 		c.do("HELLO " + proto)
 		c.expect("CLUSTER MYID", strconv.Quote(id(1)))
-		c.expect("CLUSTER NODES", strconv.Quote(marked(proto, nodesOfThree)))
-		c.expect("CLUSTER INFO", strconv.Quote(marked(proto, infoOfThree)))
+		c.expect("CLUSTER NODES", strconv.Quote(verbatim(proto, nodesOfThree)))
+		c.expect("CLUSTER INFO", strconv.Quote(verbatim(proto, infoOfThree)))
 		c.expect("CLUSTER SLOTS", "["+
 			`[:0 :8191 ["10.0.0.1" :7001 "`+id(1)+`" []]] `+
 			`[:8192 :12287 ["10.0.0.2" :7002 "`+id(2)+`" []]] `+
@@ -154,9 +154,9 @@ func TestClusterOfThree(t *testing.T) {
 
 // TestCopies: a node's replicas are those that have a copy of all that it has, and WAIT and min-replicas-to-write count
 // the least that any node has.
-func TestCopies(t *testing.T) {
+func TestReplicaCounts(t *testing.T) {
 	g, _ := clustered(t)
-	follow := func(change func(d *topology.Topology)) {
+	applyChange := func(change func(d *topology.Topology)) {
 		before := g.Server.Env.Topology.Load()
 		d := *before
 		d.Epoch++
@@ -165,7 +165,7 @@ func TestCopies(t *testing.T) {
 		g.Server.Env.Topology.Advance(&d)
 		g.Server.TopologyChanged(before, &d)
 	}
-	follow(func(d *topology.Topology) {
+	applyChange(func(d *topology.Topology) {
 		d.ReplicationFactor = 2
 		for i := range d.Members {
 			d.Members[i].IncarnationID = topology.IncarnationID(i + 1)
@@ -192,17 +192,17 @@ func TestCopies(t *testing.T) {
 	for g.Server.Stats.Blocked.Load() == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	follow(func(d *topology.Topology) { d.Assignments[3].Primary = 1 })
+	applyChange(func(d *topology.Topology) { d.Assignments[3].Primary = 1 })
 	if got := <-waiting; got != ":1" {
 		t.Errorf("WAIT: %s", got)
 	}
 	c.expect("SET "+key+" v", "+OK")
-	follow(func(d *topology.Topology) { d.Assignments[3].UnderReplicated = true })
+	applyChange(func(d *topology.Topology) { d.Assignments[3].UnderReplicated = true })
 	c.expect("WAIT 1 10", ":0")
 }
 
 // marked is a verbatim string as the harness shows it.
-func marked(proto, text string) string {
+func verbatim(proto, text string) string {
 	if proto == "3" {
 		return "txt:" + text
 	}
@@ -221,19 +221,19 @@ func TestClusterForget(t *testing.T) {
 	c.expect("CLUSTER FORGET "+id(1), "-ERR I tried hard but I can't forget myself...")
 	c.match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be forgotten only when it is down")
 	c.match("CLUSTER FORGET "+id(3), "^-ERR node node-3 had an unknown number of keys in 1 shards, which are lost for good")
-	f.know(map[topology.MemberNumber]int64{3: 0})
+	f.setKeyCounts(map[topology.MemberNumber]int64{3: 0})
 	c.expect("CLUSTER FORGET "+id(3), "+OK")
 	c.expect("MULTI", "+OK")
 	c.expect("CLUSTER FORGET "+id(3), "+QUEUED")
 	c.match("EXEC", `^\[-ERR this waits for the cluster's catalog, so it cannot be part of a transaction`)
-	if got := f.took(); got != "forget 3" {
+	if got := f.takeCalls(); got != "forget 3" {
 		t.Errorf("the cluster was asked: %s", got)
 	}
 }
 
 func TestTroupe(t *testing.T) {
 	g, f := clustered(t)
-	f.know(map[topology.MemberNumber]int64{3: 187497})
+	f.setKeyCounts(map[topology.MemberNumber]int64{3: 187497})
 	c := dial(t, g)
 	for _, s := range [][3]string{ // command, reply, what the cluster is asked
 		{"TROUPE REBALANCE", ":3", "rebalance"},
@@ -258,15 +258,15 @@ func TestTroupe(t *testing.T) {
 		{"TROUPE JUGGLE", "-ERR unknown subcommand 'JUGGLE'. Try TROUPE HELP.", ""},
 	} {
 		c.match(s[0], "^"+s[1])
-		if got := f.took(); got != s[2] {
+		if got := f.takeCalls(); got != s[2] {
 			t.Errorf("%s asked the cluster: %q, want %q", s[0], got, s[2])
 		}
 	}
-	f.refuse(errors.New("no leader\r\nyet"))
+	f.setError(errors.New("no leader\r\nyet"))
 	c.expect("TROUPE REBALANCE", "-ERR no leader  yet")
-	f.refuse(fmt.Errorf("propose: %w", context.DeadlineExceeded))
+	f.setError(fmt.Errorf("propose: %w", context.DeadlineExceeded))
 	c.match("TROUPE REBALANCE", "^-TRYAGAIN the cluster's catalog has not answered in time")
-	f.refuse(nil)
+	f.setError(nil)
 	c.expect("PING", "+PONG")
 	c.expect("MULTI", "+OK")
 	c.match("TROUPE STATUS", "^-ERR Command not allowed inside a transaction")
@@ -305,7 +305,7 @@ func TestTroupeStatus(t *testing.T) {
 // TestClusterOfOne: a node on its own is a cluster of one, which it calls by the
 // address that its client has come to.
 func TestClusterOfOne(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dialAt(t, g.ClusterModeAddr())
 	run, port := g.Server.RunID, g.ClusterModeAddr().Port
 	c.expect("CLUSTER MYID", strconv.Quote(run))
@@ -331,7 +331,7 @@ func TestClusterOfOne(t *testing.T) {
 }
 
 func TestKeysInSlot(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dialAt(t, g.ClusterModeAddr())
 	keySlot := strconv.Itoa(int(slot.Of([]byte("foo"))))
 	c.expect("CLUSTER KEYSLOT foo", ":"+keySlot)
@@ -356,8 +356,8 @@ func TestKeysInSlot(t *testing.T) {
 	c.expect("EXEC", "[+OK :4]")
 }
 
-func TestClusterRefuses(t *testing.T) {
-	g := node(t)
+func TestUnsupportedClusterSubcommands(t *testing.T) {
+	g := startNode(t)
 	c := dialAt(t, g.ClusterModeAddr())
 	for _, line := range []string{
 		"ADDSLOTS 1", "ADDSLOTSRANGE 1 2", "BUMPEPOCH", "DELSLOTS 1", "DELSLOTSRANGE 1 2", "FAILOVER", "FLUSHSLOTS", "MEET h 1",
@@ -371,8 +371,8 @@ func TestClusterRefuses(t *testing.T) {
 }
 
 // TestClusterRows holds what COMMAND says of these commands to redis-server's.
-func TestClusterRows(t *testing.T) {
-	var rows []*command.Spec
+func TestClusterSpecsMatchRedis(t *testing.T) {
+	var specs []*command.Spec
 	subs := 0
 	for _, c := range commands.Commands {
 		switch c.Spec.Name {
@@ -380,15 +380,15 @@ func TestClusterRows(t *testing.T) {
 			subs = len(c.Spec.Subs)
 			fallthrough
 		case "asking", "readonly", "readwrite":
-			rows = append(rows, c.Spec)
+			specs = append(specs, c.Spec)
 		}
 	}
-	table, err := command.NewTable(rows)
+	table, err := command.NewTable(specs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(rows) != 4 {
-		t.Errorf("%d rows", len(rows))
+	if len(specs) != 4 {
+		t.Errorf("%d rows", len(specs))
 	}
 	commandtest.CompareRecorded(t, table, nil)
 	for _, want := range commandtest.Specs(t) {

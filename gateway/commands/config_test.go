@@ -10,7 +10,7 @@ import (
 )
 
 func TestSettingsReachAllShards(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.expect("CONFIG SET hash-max-listpack-entries 1", "+OK")
 	for i := range 30 {
 		c.expect(fmt.Sprintf("HSET h%d a 1 b 2", i), ":2")
@@ -19,7 +19,7 @@ func TestSettingsReachAllShards(t *testing.T) {
 }
 
 func TestConfigGetAndSet(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	c.expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, g.Addr().Port))
 	c.expect("CONFIG GET timeout TIMEOUT nothing", `["timeout" "0" "TIMEOUT" "0"]`)
@@ -35,7 +35,7 @@ func TestConfigGetAndSet(t *testing.T) {
 }
 
 func TestMaxMemory(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c, other := dial(t, g), dial(t, g)
 	c.expect("SET k v", "+OK")
 	c.expect("MULTI", "+OK")
@@ -53,8 +53,8 @@ func TestMaxMemory(t *testing.T) {
 	c.expect("SET k w", "+OK")
 }
 
-func TestWritesNeedReplicasWhereTheyAreDemanded(t *testing.T) {
-	c := dial(t, node(t))
+func TestMinReplicasToWrite(t *testing.T) {
+	c := dial(t, startNode(t))
 	c.expect("CONFIG SET min-replicas-to-write 1", "+OK")
 	c.expect("SET k v", "-NOREPLICAS Not enough good replicas to write.")
 	c.expect("GET k", "nil")
@@ -65,17 +65,17 @@ func TestWritesNeedReplicasWhereTheyAreDemanded(t *testing.T) {
 func TestDebugIsRefusedByDefault(t *testing.T) {
 	const refused = `-ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local connection, ` +
 		`otherwise you need to set this option in the configuration file, and then restart the server.`
-	c := dial(t, node(t, func(c *server.Config) { c.EnableDebug = "no" }))
+	c := dial(t, startNode(t, func(c *server.Config) { c.EnableDebug = "no" }))
 	c.expect("DEBUG SLEEP 0", refused)
 	c.expect("MULTI", "+OK")
 	c.expect("DEBUG JMAP", refused)
 	c.match("EXEC", "^-EXECABORT")
-	c = dial(t, node(t, func(c *server.Config) { c.EnableDebug = "local" }))
+	c = dial(t, startNode(t, func(c *server.Config) { c.EnableDebug = "local" }))
 	c.expect("DEBUG SLEEP 0", "+OK")
 }
 
-func TestDebugSleepStopsNobodyElse(t *testing.T) {
-	g := node(t, func(c *server.Config) { c.Loops = 1 })
+func TestDebugSleepDoesNotBlockOtherClients(t *testing.T) {
+	g := startNode(t, func(c *server.Config) { c.Loops = 1 })
 	sleeper, c := dial(t, g), dial(t, g)
 	sleeper.expect("DEBUG SLEEP 0.001", "+OK")
 	sleeper.expect("DEBUG SLEEP -1", "+OK")
@@ -87,8 +87,8 @@ func TestDebugSleepStopsNobodyElse(t *testing.T) {
 }
 
 // The digests are redis-server 7.0.15's of the same values.
-func TestDebugDigestIsRedis(t *testing.T) {
-	c := dial(t, node(t))
+func TestDebugDigestMatchesRedis(t *testing.T) {
+	c := dial(t, startNode(t))
 	for _, line := range []string{
 		"SET s hello", "SET n 12345 EX 1000", "RPUSH l a b 3", "SADD st a b c", "SADD is 1 2 3",
 		"ZADD z 1 a 2.5 b -inf c", "HSET h f v g w",
@@ -108,7 +108,7 @@ func TestDebugDigestIsRedis(t *testing.T) {
 }
 
 func TestDebugObjectAndOthers(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.expect("DEBUG OBJECT k", "-ERR no such key")
 	c.expect("SET k 1", "+OK")
 	before := c.do("DEBUG OBJECT k")
@@ -127,7 +127,7 @@ func TestDebugObjectAndOthers(t *testing.T) {
 }
 
 func TestActiveExpiryCanBeSuspended(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	c.expect("DEBUG SET-ACTIVE-EXPIRE 0", "+OK")
 	for _, h := range g.Node.Env.Shards {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPingEchoSelectTime(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.expect("PING", "+PONG")
 	c.expect("PING x", `"x"`)
 	c.expect("PING x y", "-ERR wrong number of arguments for 'ping' command")
@@ -25,7 +25,7 @@ func TestPingEchoSelectTime(t *testing.T) {
 }
 
 func TestQuitEndsTheConnectionAndThePipeline(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	c.send("QUIT")
 	c.send("SET k v")
@@ -36,7 +36,7 @@ func TestQuitEndsTheConnectionAndThePipeline(t *testing.T) {
 }
 
 func TestReset(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.do("HELLO 3")
 	c.expect("GET missing", "nil")
 	c.expect("SELECT 3", "+OK")
@@ -49,7 +49,7 @@ func TestReset(t *testing.T) {
 }
 
 func TestAuth(t *testing.T) {
-	g := node(t, func(c *server.Config) { c.RequirePass = "secret" })
+	g := startNode(t, func(c *server.Config) { c.RequirePass = "secret" })
 	c := dial(t, g)
 	c.expect("GET k", "-NOAUTH Authentication required.")
 	c.match("HELLO 3", "^-NOAUTH HELLO must be called with the client already authenticated")
@@ -68,8 +68,8 @@ func TestAuth(t *testing.T) {
 }
 
 // What comes in one piece with AUTH is parsed with the limits of those who are in.
-func TestAuthLiftsLimitsAtOnce(t *testing.T) {
-	c := dial(t, node(t, func(c *server.Config) { c.RequirePass = "secret" }))
+func TestAuthLiftsParserLimitsImmediately(t *testing.T) {
+	c := dial(t, startNode(t, func(c *server.Config) { c.RequirePass = "secret" }))
 	big := strings.Repeat("x", 20000)
 	fmt.Fprintf(c.c, "*2\r\n$4\r\nAUTH\r\n$6\r\nsecret\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(big), big)
 	if got := c.read() + " " + c.read(); got != "+OK +OK" {
@@ -78,7 +78,7 @@ func TestAuthLiftsLimitsAtOnce(t *testing.T) {
 }
 
 func TestHelloInTransactionSwitchesProtocol(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.expect("HELLO 4", "-NOPROTO unsupported protocol version")
 	c.expect("HELLO x", "-ERR Protocol version is not an integer or out of range")
 	c.expect("HELLO 3 AUTH default", "-ERR Syntax error in HELLO option 'AUTH'")
@@ -89,7 +89,7 @@ func TestHelloInTransactionSwitchesProtocol(t *testing.T) {
 }
 
 func TestCommandIntrospection(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	c.expect("COMMAND COUNT", fmt.Sprintf(":%d", len(g.Server.Table.Top())))
 	c.expect("COMMAND GETKEYS MSET a 1 b 2", `["a" "b"]`)
@@ -100,8 +100,8 @@ func TestCommandIntrospection(t *testing.T) {
 	c.match("COMMAND LIST FILTERBY PATTERN ~*", `^\[\]$`)
 }
 
-func TestFunctionsAreEmptyAndCanBeEmptied(t *testing.T) {
-	c := dial(t, node(t))
+func TestFunctionFlushAndListWithoutLibraries(t *testing.T) {
+	c := dial(t, startNode(t))
 	c.expect("FUNCTION FLUSH", "+OK")
 	c.expect("FUNCTION FLUSH async", "+OK")
 	c.expect("FUNCTION FLUSH now", "-ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
@@ -110,7 +110,7 @@ func TestFunctionsAreEmptyAndCanBeEmptied(t *testing.T) {
 }
 
 func TestShutdown(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	c.expect("SHUTDOWN ABORT", "-ERR No shutdown in progress.")
 	c.expect("SHUTDOWN SAVE", "-ERR Errors trying to SHUTDOWN. Check logs.")

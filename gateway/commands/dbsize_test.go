@@ -9,8 +9,8 @@ import (
 
 // TestDBSizeCountsWhatKeysShows after all ways in which keys come and go: DBSIZE reads a
 // tally that the shards keep.
-func TestDBSizeCountsWhatKeysShows(t *testing.T) {
-	c := dial(t, node(t))
+func TestDBSizeMatchesKeys(t *testing.T) {
+	c := dial(t, startNode(t))
 	for _, line := range []string{
 		"MSET a 1 b 2 c 3 d 4", "SET a 5", "DEL a", "RENAME b e", "COPY c f", "COPY c g DB 3", "MOVE d 3", "RPUSH l x y",
 		"LPOP l 2", "SADD s 1", "SPOP s", "EXPIRE c 0", "EVAL redis.call('set',KEYS[1],1) 1 h",
@@ -37,8 +37,8 @@ func TestDBSizeCountsWhatKeysShows(t *testing.T) {
 }
 
 // TestDBSizeSeesAllOfATransactionOrNothing: keys come and go in pairs.
-func TestDBSizeSeesAllOfATransactionOrNothing(t *testing.T) {
-	g := node(t)
+func TestDBSizeIsAtomicWithTransactions(t *testing.T) {
+	g := startNode(t)
 	var writing sync.WaitGroup
 	for w := range 4 {
 		c := dial(t, g)
@@ -57,10 +57,10 @@ func TestDBSizeSeesAllOfATransactionOrNothing(t *testing.T) {
 	done := make(chan struct{})
 	go func() { writing.Wait(); close(done) }()
 	c := dial(t, g)
-	for looking := true; looking; {
+	for polling := true; polling; {
 		select {
 		case <-done:
-			looking = false
+			polling = false
 		default:
 		}
 		c.send("DBSIZE")

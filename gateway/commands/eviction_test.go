@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-func TestLatencyTellsOfEvictions(t *testing.T) {
-	c := dial(t, node(t))
+func TestLatencyReportsEvictions(t *testing.T) {
+	c := dial(t, startNode(t))
 	c.expect("CONFIG SET latency-monitor-threshold 1 maxmemory-eviction-tenacity 100 maxmemory-policy allkeys-lru", "+OK")
-	words := []string{"MSET"}
+	args := []string{"MSET"}
 	for i := range 20_000 {
-		words = append(words, fmt.Sprint("key", i), "value")
+		args = append(args, fmt.Sprint("key", i), "value")
 	}
-	c.sendWords(words...)
+	c.sendArgs(args...)
 	if got := c.read(); got != "+OK" {
 		t.Fatal(got)
 	}
@@ -34,26 +34,26 @@ func TestLatencyTellsOfEvictions(t *testing.T) {
 
 // Who has most in its buffers goes first, but nobody who has asked to stay.
 func TestClientsAreEvicted(t *testing.T) {
-	g := node(t)
-	c, stays, goes := dial(t, g), dial(t, g), dial(t, g)
-	stays.expect("CLIENT NO-EVICT ON", "+OK")
-	for i, large := range []*client{stays, goes} {
+	g := startNode(t)
+	c, exempt, evicted := dial(t, g), dial(t, g), dial(t, g)
+	exempt.expect("CLIENT NO-EVICT ON", "+OK")
+	for i, large := range []*client{exempt, evicted} {
 		large.expect("MULTI", "+OK")
 		for range 30 - 10*i {
 			large.expect("SET k "+strings.Repeat("x", 10_000), "+QUEUED")
 		}
 	}
 	c.expect("CONFIG SET maxmemory-clients 350000", "+OK")
-	if got := goes.read(); got != "closed" {
+	if got := evicted.read(); got != "closed" {
 		t.Error(got)
 	}
-	stays.expect("DISCARD", "+OK")
+	exempt.expect("DISCARD", "+OK")
 	c.match("INFO stats", `evicted_clients:1\\r`)
 }
 
 // A client goes as soon as it takes too much, by a large word that it has only begun or by many small things.
-func TestClientsAreEvictedAtOnce(t *testing.T) {
-	g := node(t)
+func TestClientsAreEvictedImmediately(t *testing.T) {
+	g := startNode(t)
 	g.Server.PauseReaping(true)
 	c, large, watcher := dial(t, g), dial(t, g), dial(t, g)
 	c.expect("CONFIG SET maxmemory-clients 100000", "+OK")
@@ -72,9 +72,9 @@ func TestClientsAreEvictedAtOnce(t *testing.T) {
 }
 
 // What clients have in their buffers counts at once, and no longer when they have gone.
-func TestBuffersCountWhileTheyAreThere(t *testing.T) {
+func TestClientBuffersCountAsOverhead(t *testing.T) {
 	const queued = 30 << 20
-	g := node(t)
+	g := startNode(t)
 	g.Server.PauseReaping(true)
 	c, large := dial(t, g), dial(t, g)
 	c.expect("CONFIG SET maxmemory 100gb", "+OK")

@@ -16,10 +16,10 @@ import (
 )
 
 // patience is how long a test waits for what must come.
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 // node starts a node on a free port with changes to its configuration.
-func node(t *testing.T, change ...func(*server.Config)) *server.Gateway {
+func startNode(t *testing.T, change ...func(*server.Config)) *server.Gateway {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 2
@@ -64,20 +64,20 @@ func dialAt(t *testing.T, at net.Addr) *client {
 // send sends a command given as words; ” is an empty one.
 func (c *client) send(line string) {
 	c.t.Helper()
-	words := strings.Fields(line)
-	for i, w := range words {
+	args := strings.Fields(line)
+	for i, w := range args {
 		if w == "''" {
-			words[i] = ""
+			args[i] = ""
 		}
 	}
-	c.sendWords(words...)
+	c.sendArgs(args...)
 }
 
-func (c *client) sendWords(words ...string) {
+func (c *client) sendArgs(args ...string) {
 	c.t.Helper()
 	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, w := range words {
+	fmt.Fprintf(&b, "*%d\r\n", len(args))
+	for _, w := range args {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
 	}
 	if _, err := io.WriteString(c.c, b.String()); err != nil {
@@ -110,7 +110,7 @@ func (c *client) match(line, pattern string) {
 // read reads one reply; "closed" is the end of the connection.
 func (c *client) read() string {
 	c.t.Helper()
-	c.c.SetReadDeadline(time.Now().Add(patience))
+	c.c.SetReadDeadline(time.Now().Add(testTimeout))
 	line, err := c.r.ReadString('\n')
 	if err != nil {
 		if ne, ok := err.(net.Error); ok && ne.Timeout() {

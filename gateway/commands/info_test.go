@@ -25,7 +25,7 @@ func (c *client) expectInfo(field, want string) {
 }
 
 func TestInfoKeyspaceIsExact(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	for i := range 50 {
 		c.send(fmt.Sprintf("SET k%d v", i))
 	}
@@ -48,7 +48,7 @@ func TestInfoKeyspaceIsExact(t *testing.T) {
 }
 
 func TestInfoSections(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	titles := func(args string) string {
 		var found []string
 		for _, line := range strings.Split(strings.Trim(c.do("INFO "+args), `"`), `\r\n`) {
@@ -74,7 +74,7 @@ func TestInfoSections(t *testing.T) {
 }
 
 func TestInfoCommandAndErrorStats(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.expect("CONFIG RESETSTAT", "+OK")
 	c.match("INFO commandstats", `^"# Commandstats\\r\\ncmdstat_config\|resetstat:calls=1,usec=\d+,usec_per_call=\d+\.00,rejected_calls=0,failed_calls=0\\r\\n"$`)
 	c.do("LPUSH l x")
@@ -102,7 +102,7 @@ func TestInfoCommandAndErrorStats(t *testing.T) {
 }
 
 func TestInfoHitsAndMisses(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.do("SET k v")
 	c.do("GET k")
 	c.do("GET k")

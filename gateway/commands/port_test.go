@@ -29,7 +29,7 @@ func expectMode(t *testing.T, at *net.TCPAddr, cluster bool) {
 
 // TestPorts: one port of a redis-server, one of a Redis Cluster.
 func TestPorts(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	expectMode(t, g.Addr(), false)
 	expectMode(t, g.ClusterModeAddr(), true)
 	dialAt(t, g.Addr()).expectInfo("troupe_cluster_mode_port", strconv.Itoa(g.ClusterModeAddr().Port))
@@ -38,7 +38,7 @@ func TestPorts(t *testing.T) {
 // TestClusterEnabled: Redis's own directive makes the plain port one of a Redis Cluster,
 // so that a second one is opened only if it is asked for.
 func TestClusterEnabled(t *testing.T) {
-	g := node(t, func(c *server.Config) { c.ClusterEnabled = true })
+	g := startNode(t, func(c *server.Config) { c.ClusterEnabled = true })
 	expectMode(t, g.Addr(), true)
 	if g.ClusterModeAddr() != g.Addr() {
 		t.Errorf("another port, %v, beside %v", g.ClusterModeAddr(), g.Addr())
@@ -47,7 +47,7 @@ func TestClusterEnabled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g = node(t, func(c *server.Config) { c.ClusterEnabled, c.ClusterModePort = true, free[0] })
+	g = startNode(t, func(c *server.Config) { c.ClusterEnabled, c.ClusterModePort = true, free[0] })
 	expectMode(t, g.Addr(), true)
 	expectMode(t, g.ClusterModeAddr(), true)
 	if g.ClusterModeAddr().Port != free[0] {
@@ -56,7 +56,7 @@ func TestClusterEnabled(t *testing.T) {
 }
 
 // TestSlotsPortTaken: the error names the flag and the cure.
-func TestSlotsPortTaken(t *testing.T) {
+func TestClusterModePortInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestSlotsPortTaken(t *testing.T) {
 
 // TestPortsShareLimits: what holds for clients holds at both ports.
 func TestPortsShareLimits(t *testing.T) {
-	g := node(t, func(c *server.Config) { c.MaxClients, c.RequirePass = 2, "secret" })
+	g := startNode(t, func(c *server.Config) { c.MaxClients, c.RequirePass = 2, "secret" })
 	plain, slots := dialAt(t, g.Addr()), dialAt(t, g.ClusterModeAddr())
 	for _, c := range []*client{plain, slots} {
 		c.match("GET k", "^-NOAUTH")

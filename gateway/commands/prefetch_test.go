@@ -12,7 +12,7 @@ import (
 )
 
 // words writes a line as a client does.
-func words(line string) string {
+func encodeCommand(line string) string {
 	var b strings.Builder
 	list := strings.Fields(line)
 	fmt.Fprintf(&b, "*%d\r\n", len(list))
@@ -28,7 +28,7 @@ func (c *client) stream(pieces []string) string {
 	c.t.Helper()
 	const mark = "$8\r\nthat_all\r\n"
 	go func() { // the node may not read all before it has written
-		for _, p := range append(pieces, words("DISCARD"), words("CLIENT REPLY ON"), words("ECHO that_all")) {
+		for _, p := range append(pieces, encodeCommand("DISCARD"), encodeCommand("CLIENT REPLY ON"), encodeCommand("ECHO that_all")) {
 			if _, err := io.WriteString(c.c, p); err != nil {
 				return // the reader says so
 			}
@@ -37,7 +37,7 @@ func (c *client) stream(pieces []string) string {
 	var got []byte
 	buf := make([]byte, 64<<10)
 	for !strings.HasSuffix(string(got), mark) {
-		c.c.SetReadDeadline(time.Now().Add(patience))
+		c.c.SetReadDeadline(time.Now().Add(testTimeout))
 		n, err := c.r.Read(buf)
 		if err != nil {
 			c.t.Fatalf("%v after %q", err, got)
@@ -49,9 +49,9 @@ func (c *client) stream(pieces []string) string {
 
 // TestPrefetchIsNotSeen: a client whose commands are prefetched for gets the replies of one
 // whose are not, whatever it sends and however that arrives.
-func TestPrefetchIsNotSeen(t *testing.T) {
-	plain := dial(t, node(t, func(cfg *server.Config) { cfg.ColdKeys = 0 }))
-	fetched := dial(t, node(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
+func TestPrefetchDoesNotChangeReplies(t *testing.T) {
+	plain := dial(t, startNode(t, func(cfg *server.Config) { cfg.ColdKeys = 0 }))
+	fetched := dial(t, startNode(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
 	lines := []string{
 		"SET KEY " + strings.Repeat("v", 100), "GET KEY", "GET KEY", "APPEND KEY x", "DEL KEY", "INCR KEY", "LPUSH l:KEY a b",
 		"LRANGE l:KEY 0 -1", "GETRANGE KEY 0", "GET", "NOSUCH KEY", "MGET KEY k1 k2", "MSET KEY 1 k3 2", "MULTI", "EXEC", "DISCARD",
@@ -65,7 +65,7 @@ func TestPrefetchIsNotSeen(t *testing.T) {
 			if rapid.IntRange(0, 9).Draw(t, "form") == 0 && !strings.Contains(line, "'") {
 				keySlot.WriteString(line + "\r\n") // inline
 			} else {
-				keySlot.WriteString(words(line))
+				keySlot.WriteString(encodeCommand(line))
 			}
 		}
 		var pieces []string
@@ -74,7 +74,7 @@ func TestPrefetchIsNotSeen(t *testing.T) {
 			pieces, rest = append(pieces, rest[:n]), rest[n:]
 		}
 		for _, c := range []*client{plain, fetched} {
-			c.stream([]string{words("RESET"), words("FLUSHALL")})
+			c.stream([]string{encodeCommand("RESET"), encodeCommand("FLUSHALL")})
 		}
 		if want, got := plain.stream(pieces), fetched.stream(pieces); got != want {
 			t.Fatalf("%q\nanswers %q\nwant    %q", pieces, got, want)
@@ -84,15 +84,15 @@ func TestPrefetchIsNotSeen(t *testing.T) {
 
 // TestPrefetchReadsAsItWasTold: what a command changes about how those behind it are
 // read holds for them.
-func TestPrefetchReadsAsItWasTold(t *testing.T) {
-	c := dial(t, node(t, func(cfg *server.Config) { cfg.RequirePass = "sesame" }))
+func TestPrefetchHonorsParserLimitChanges(t *testing.T) {
+	c := dial(t, startNode(t, func(cfg *server.Config) { cfg.RequirePass = "sesame" }))
 	long := strings.Repeat("x", 20000) // more than who has not logged in may send
-	keySlot := words("GET a") + words("AUTH sesame") + words("SET a "+long) + words("STRLEN a") + words("GET b") + words("RESET") +
-		words("GET a") + words("SET a "+long)
+	keySlot := encodeCommand("GET a") + encodeCommand("AUTH sesame") + encodeCommand("SET a "+long) + encodeCommand("STRLEN a") + encodeCommand("GET b") + encodeCommand("RESET") +
+		encodeCommand("GET a") + encodeCommand("SET a "+long)
 	if _, err := io.WriteString(c.c, keySlot); err != nil {
 		t.Fatal(err)
 	}
-	c.c.SetReadDeadline(time.Now().Add(patience))
+	c.c.SetReadDeadline(time.Now().Add(testTimeout))
 	got, err := io.ReadAll(c.r)
 	const refused = "-NOAUTH Authentication required.\r\n"
 	want := refused + "+OK\r\n+OK\r\n:20000\r\n$-1\r\n+RESET\r\n" + refused + "-ERR Protocol error: unauthenticated bulk length\r\n"

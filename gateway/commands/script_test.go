@@ -25,7 +25,7 @@ func oneShard(c *server.Config) { c.Shards, c.Loops = 1, 1 }
 // until sends a command again and again until its reply begins as wanted.
 func (c *client) until(line, want string) {
 	c.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		got := c.do(line)
 		if strings.HasPrefix(got, want) {
 			return
@@ -36,7 +36,7 @@ func (c *client) until(line, want string) {
 	}
 }
 
-func (c *client) killed() {
+func (c *client) expectKilled() {
 	c.t.Helper()
 	if got := c.read(); !strings.HasPrefix(got, "-ERR Script killed by user with SCRIPT KILL... script: ") {
 		c.t.Errorf("the killed script answered %s", got)
@@ -47,16 +47,16 @@ const unkillable = "-UNKILLABLE Sorry the script already executed write commands
 
 // writeForEver makes writer run a script that has written, and does not end. SCRIPT KILL
 // may come between its beginning and its write: then it begins anew.
-func (c *client) writeForEver(writer *client) {
+func (c *client) startUnkillableScript(writer *client) {
 	c.t.Helper()
-	begin := func() { writer.sendWords("EVAL", "redis.call('set', 'x', '1') "+endless, "0") }
+	begin := func() { writer.sendArgs("EVAL", "redis.call('set', 'x', '1') "+endless, "0") }
 	begin()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		switch got := c.do("SCRIPT KILL"); {
 		case strings.HasPrefix(got, unkillable):
 			return
 		case got == "+OK":
-			writer.killed()
+			writer.expectKilled()
 			begin()
 		}
 	}
@@ -66,44 +66,44 @@ func (c *client) writeForEver(writer *client) {
 // An endless script keeps nobody from being served, even where there is one event
 // loop and one shard.
 func TestEndlessScript(t *testing.T) {
-	g := node(t, oneShard)
+	g := startNode(t, oneShard)
 	script, other := dial(t, g), dial(t, g)
 	other.expect("SCRIPT KILL", notBusy)
-	script.sendWords("EVAL", endless, "0")
+	script.sendArgs("EVAL", endless, "0")
 	other.expect("SET k v", "+OK")
 	other.expect("MSET a 1 b 2", "+OK")
 	other.expect("EVAL return{KEYS[1]} 1 k", `["k"]`)
 	other.until("SCRIPT KILL", "+OK")
-	script.killed()
+	script.expectKilled()
 	other.expect("SCRIPT KILL", notBusy)
 	script.expect("GET k", `"v"`)
 
-	script.sendWords("EVAL", "while true do pcall(function() while true do redis.call('get', 'k') end end) end", "0")
+	script.sendArgs("EVAL", "while true do pcall(function() while true do redis.call('get', 'k') end end) end", "0")
 	other.until("SCRIPT KILL", "+OK")
-	script.killed()
+	script.expectKilled()
 }
 
-func TestScriptOfClientThatHasGone(t *testing.T) {
-	g := node(t, oneShard)
+func TestKillScriptOfDisconnectedClient(t *testing.T) {
+	g := startNode(t, oneShard)
 	gone, killed, other := dial(t, g), dial(t, g), dial(t, g)
-	gone.sendWords("EVAL", endless, "0")
+	gone.sendArgs("EVAL", endless, "0")
 	gone.c.Close()
 	other.until("SCRIPT KILL", "+OK")
 	other.until("SCRIPT KILL", notBusy)
 	id := killed.do("CLIENT ID")
-	killed.sendWords("EVAL", endless, "0")
+	killed.sendArgs("EVAL", endless, "0")
 	other.expect("CLIENT KILL ID "+id[1:], ":1")
 	other.until("SCRIPT KILL", "+OK")
 	other.until("SCRIPT KILL", notBusy)
 }
 
 func TestBusyReplies(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	script, other, queued := dial(t, g), dial(t, g), dial(t, g)
 	other.expect("CONFIG SET lua-time-limit 1", "+OK")
 	queued.expect("MULTI", "+OK")
 	queued.expect("SET k v", "+QUEUED")
-	script.sendWords("EVAL", endless, "0")
+	script.sendArgs("EVAL", endless, "0")
 	other.until("PING", busy)
 	other.expect("GET k", busy)
 	other.expect("EVAL return 0", busy)
@@ -113,7 +113,7 @@ func TestBusyReplies(t *testing.T) {
 	other.expect("SET k v", busy)
 	queued.expect("EXEC", "-EXECABORT Transaction discarded because of: "+busy[1:])
 	queued.expect("SCRIPT KILL", "+OK")
-	script.killed()
+	script.expectKilled()
 	other.expect("SET k v", "+QUEUED")
 	other.expect("EXEC", "-EXECABORT Transaction discarded because of previous errors.")
 	other.expect("GET k", "nil")
@@ -122,16 +122,16 @@ func TestBusyReplies(t *testing.T) {
 
 // Scripts are killed whoever's they are; those that have written are not.
 func TestKillManyScripts(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	a, b, writer, other := dial(t, g), dial(t, g), dial(t, g), dial(t, g)
 	other.expect("CONFIG SET busy-reply-threshold 1", "+OK")
 	for _, c := range []*client{a, b} {
-		c.sendWords("EVAL", endless, "0")
+		c.sendArgs("EVAL", endless, "0")
 	}
 	both := make(chan struct{}, 2)
 	for _, c := range []*client{a, b} {
 		go func() {
-			c.killed()
+			c.expectKilled()
 			both <- struct{}{}
 		}()
 	}
@@ -145,17 +145,17 @@ func TestKillManyScripts(t *testing.T) {
 	}
 	other.until("SCRIPT KILL", notBusy)
 	other.expect("CONFIG SET busy-reply-threshold 0", "+OK")
-	other.writeForEver(writer)
+	other.startUnkillableScript(writer)
 	other.expect("SET y 1", "+OK")
 }
 
 // A node stops whatever its scripts do.
 func TestStopEndsScripts(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c, other := dial(t, g), dial(t, g)
-	other.writeForEver(c)
+	other.startUnkillableScript(c)
 	g.Node.Env.ScriptTracker.KillAll()
-	c.killed()
+	c.expectKilled()
 	if n, _ := g.Node.Env.ScriptTracker.Kill(saga.EvalScript); n != 0 {
 		t.Errorf("%d scripts run on", n)
 	}
@@ -163,10 +163,10 @@ func TestStopEndsScripts(t *testing.T) {
 
 // A DEBUG that looks into shards does so in a transaction by messages too.
 func TestDebugInSlowTransaction(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	c.expect("MULTI", "+OK")
 	c.expect("SET k v", "+QUEUED")
-	c.sendWords("EVAL", "for i = 1, 1000000 do end return 1", "0")
+	c.sendArgs("EVAL", "for i = 1, 1000000 do end return 1", "0")
 	c.read()
 	c.expect("DEBUG OBJECT k", "+QUEUED")
 	c.expect("DEBUG OBJECT nokey", "+QUEUED")
@@ -174,10 +174,10 @@ func TestDebugInSlowTransaction(t *testing.T) {
 }
 
 func TestRandomNumbersDiffer(t *testing.T) {
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	seen := map[string]bool{}
 	for range 20 {
-		c.sendWords("EVAL", "return tostring(math.random())", "0")
+		c.sendArgs("EVAL", "return tostring(math.random())", "0")
 		seen[c.read()] = true
 	}
 	if len(seen) != 20 {
@@ -186,20 +186,20 @@ func TestRandomNumbersDiffer(t *testing.T) {
 }
 
 // stumbling starts a node with a local command that panics.
-func stumbling(t *testing.T) *server.Gateway {
+func nodeWithPanickingCommand(t *testing.T) *server.Gateway {
 	t.Helper()
-	row := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
+	spec := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
 	before := commands.Commands
 	defer func() { commands.Commands = before }()
-	commands.Commands = append(slices.Clone(before), session.Command{Spec: &row, Run: func(_ *session.Session, r *session.LocalCall) {
+	commands.Commands = append(slices.Clone(before), session.Command{Spec: &spec, Run: func(_ *session.Session, r *session.LocalCall) {
 		r.Out.Array(2)
 		panic("stumbled")
 	}})
-	return node(t)
+	return startNode(t)
 }
 
-func TestPanicCostsOneCommand(t *testing.T) {
-	g := stumbling(t)
+func TestPanicFailsOnlyOneCommand(t *testing.T) {
+	g := nodeWithPanickingCommand(t)
 	c := dial(t, g)
 	for _, line := range []string{"SET k 1", "STUMBLE", "GET k", "STUMBLE", "PING"} {
 		c.send(line)
@@ -214,11 +214,11 @@ func TestPanicCostsOneCommand(t *testing.T) {
 	c.expect("STUMBLE", "+QUEUED")
 	c.expect("GET k", "+QUEUED")
 	c.expect("EXEC", "[+OK "+internal+` "2"]`)
-	c.sendWords("EVAL", "return redis.pcall('stumble')", "0")
+	c.sendArgs("EVAL", "return redis.pcall('stumble')", "0")
 	if got := c.read(); !strings.HasPrefix(got, internal) {
 		t.Errorf("in a script: %s", got)
 	}
-	c.sendWords("EVAL", "for i = 1, 1000000 do end return redis.pcall('stumble')", "0")
+	c.sendArgs("EVAL", "for i = 1, 1000000 do end return redis.pcall('stumble')", "0")
 	if got := c.read(); !strings.HasPrefix(got, internal) {
 		t.Errorf("in a script by messages: %s", got)
 	}
@@ -229,8 +229,8 @@ func TestPanicCostsOneCommand(t *testing.T) {
 
 // TestScriptsAskForMemory: a script is refused what needs memory, but not in the
 // middle of its writes.
-func TestScriptsAskForMemory(t *testing.T) {
-	c := dial(t, node(t))
+func TestScriptsRespectMaxMemory(t *testing.T) {
+	c := dial(t, startNode(t))
 	c.expect("CONFIG SET maxmemory 1", "+OK")
 	const oom = "OOM command not allowed"
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
@@ -246,7 +246,7 @@ func TestScriptsAskForMemory(t *testing.T) {
 		"redis.call('get',KEYS[1]); return redis.call('set',KEYS[1],'v')":    true,
 		"redis.call('del',KEYS[1]); return redis.call('set',KEYS[1],'v').ok": false,
 	} {
-		c.sendWords("EVAL", script, "1", "k")
+		c.sendArgs("EVAL", script, "1", "k")
 		if got := c.read(); strings.Contains(got, oom) != refused {
 			t.Errorf("%s: %s", script, got)
 		}

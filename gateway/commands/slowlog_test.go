@@ -6,12 +6,12 @@ import (
 )
 
 // slowEntry is an entry of SLOWLOG GET with these words.
-func slowEntry(words string) string {
-	return `\[:\d+ :\d{10} :\d+ \[` + words + `\] "127.0.0.1:\d+" "me"\]`
+func slowEntry(args string) string {
+	return `\[:\d+ :\d{10} :\d+ \[` + args + `\] "127.0.0.1:\d+" "me"\]`
 }
 
-func TestSlowlogShowsWords(t *testing.T) {
-	g := node(t)
+func TestSlowlogShowsArgs(t *testing.T) {
+	g := startNode(t)
 	c := dial(t, g)
 	c.expect("CLIENT SETNAME me", "+OK")
 	c.expect("CONFIG SET slowlog-log-slower-than 0", "+OK")
@@ -35,8 +35,8 @@ func TestSlowlogShowsWords(t *testing.T) {
 }
 
 // A blocked command is logged once it is answered, without the time of its wait.
-func TestSlowlogOfBlocked(t *testing.T) {
-	g := node(t)
+func TestSlowlogExcludesBlockedTime(t *testing.T) {
+	g := startNode(t)
 	c := dial(t, g)
 	c.expect("CLIENT SETNAME me", "+OK")
 	c.expect("CONFIG SET slowlog-log-slower-than 0", "+OK")
@@ -47,7 +47,7 @@ func TestSlowlogOfBlocked(t *testing.T) {
 
 // TestLatencyHistogram: calls count from their begin until their reply, but not while they are blocked.
 func TestLatencyHistogram(t *testing.T) {
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	c.expect("CONFIG RESETSTAT", "+OK")
 	c.match("LATENCY HISTOGRAM", `^\["config\|resetstat" \["calls" :1 "histogram_usec" \[:\d+ :1\]\]\]$`)

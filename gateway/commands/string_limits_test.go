@@ -16,7 +16,7 @@ import (
 
 func TestRetainedStringsHaveLengthLimits(t *testing.T) {
 	t.Parallel()
-	c := dial(t, node(t))
+	c := dial(t, startNode(t))
 	for command, limit := range map[string]int{
 		"CLIENT SETNAME":          1024,
 		"HELLO 2 SETNAME":         1024,
@@ -32,7 +32,7 @@ func TestRetainedStringsHaveLengthLimits(t *testing.T) {
 			t.Errorf("%s with %d bytes: %s", command, limit+1, got)
 		}
 	}
-	c.sendWords("CONFIG", "SET", "latency-tracking-info-percentiles", strings.Repeat("50 ", 101))
+	c.sendArgs("CONFIG", "SET", "latency-tracking-info-percentiles", strings.Repeat("50 ", 101))
 	if got := c.read(); !strings.Contains(got, "at most 100 percentiles") {
 		t.Errorf("101 percentiles: %s", got)
 	}
@@ -44,7 +44,7 @@ func TestACLFileRefusesLongUserName(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := dial(t, node(t, func(cfg *server.Config) { cfg.Settings = map[string]string{"aclfile": file} }))
+	c := dial(t, startNode(t, func(cfg *server.Config) { cfg.Settings = map[string]string{"aclfile": file} }))
 	if err := os.WriteFile(file, []byte("user "+strings.Repeat("x", 1025)+" on\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -53,10 +53,10 @@ func TestACLFileRefusesLongUserName(t *testing.T) {
 
 func TestErrorCodesAreShortAndOnlyWellFormedOnesAreExported(t *testing.T) {
 	t.Parallel()
-	g := node(t)
+	g := startNode(t)
 	c := dial(t, g)
 	for _, text := range []string{strings.Repeat("X", 31) + " y", "alice@example.com is unknown", "MY_CODE y"} {
-		c.sendWords("EVAL_RO", "return {err=ARGV[1]}", "0", text)
+		c.sendArgs("EVAL_RO", "return {err=ARGV[1]}", "0", text)
 		c.read()
 	}
 	const want = `"# Errorstats\r\nerrorstat_ERR:count=1\r\nerrorstat_MY_CODE:count=1\r\n` +
@@ -73,17 +73,17 @@ func TestErrorCodesAreShortAndOnlyWellFormedOnesAreExported(t *testing.T) {
 
 func TestMonitorShortensLargeCommands(t *testing.T) {
 	t.Parallel()
-	g := node(t)
+	g := startNode(t)
 	c, monitor := dial(t, g), dial(t, g)
 	monitor.expect("MONITOR", "+OK")
-	c.sendWords("MSET", "a", strings.Repeat("x", 2<<20), "b", "c")
+	c.sendArgs("MSET", "a", strings.Repeat("x", 2<<20), "b", "c")
 	c.read()
 	if got := monitor.read(); len(got) > 1<<20+200 || !strings.HasSuffix(got, `more bytes)" "... (2 more arguments)"`) {
 		t.Errorf("the line has %d bytes and ends with %s", len(got), got[max(0, len(got)-60):])
 	}
 
 	// Empty arguments count toward the memory that a script may keep for MONITOR.
-	c.sendWords("EVAL", `local t = {} for i = 1, 5000 do t[i] = "" end
+	c.sendArgs("EVAL", `local t = {} for i = 1, 5000 do t[i] = "" end
 		for i = 1, 150 do redis.call("hmget", KEYS[1], unpack(t)) end`, "1", "h")
 	c.read()
 	var last string
@@ -103,7 +103,7 @@ func TestDebugLogShortensItsMessage(t *testing.T) {
 	defer file.Close()
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(file, nil)))
-	dial(t, node(t)).expect("DEBUG LOG "+strings.Repeat("x", 100_000), "+OK")
+	dial(t, startNode(t)).expect("DEBUG LOG "+strings.Repeat("x", 100_000), "+OK")
 	if text, err := os.ReadFile(file.Name()); err != nil || len(text) < 1024 || len(text) > 10_000 {
 		t.Errorf("the log has %d bytes (error %v)", len(text), err)
 	}

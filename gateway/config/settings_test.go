@@ -12,21 +12,21 @@ import (
 )
 
 // holder keeps what a Store has applied.
-type holder struct {
+type fakeNode struct {
 	last  *Snapshot
 	times int
 }
 
-func (h *holder) Apply(n *Snapshot) { h.last, h.times = n, h.times+1 }
+func (h *fakeNode) Apply(n *Snapshot) { h.last, h.times = n, h.times+1 }
 
 // mostClients is what the machine of these tests can take.
-const mostClients = 3_000_000
+const clientCapacity = 3_000_000
 
-func (h *holder) ClientCapacity(n int64) int64 { return min(n, mostClients) }
+func (h *fakeNode) ClientCapacity(n int64) int64 { return min(n, clientCapacity) }
 
-func newStore(t *testing.T, start map[string]string) (*Store, *holder) {
+func newStore(t *testing.T, start map[string]string) (*Store, *fakeNode) {
 	t.Helper()
-	h := &holder{}
+	h := &fakeNode{}
 	s, err := New(start, h)
 	if err != nil {
 		t.Fatal(err)
@@ -34,9 +34,9 @@ func newStore(t *testing.T, start map[string]string) (*Store, *holder) {
 	return s, h
 }
 
-func set(s *Store, words ...string) string {
-	args := make([][]byte, len(words))
-	for i, w := range words {
+func set(s *Store, values ...string) string {
+	args := make([][]byte, len(values))
+	for i, w := range values {
 		args[i] = []byte(w)
 	}
 	return string(s.Set(args))
@@ -74,7 +74,7 @@ func TestSetIsAllOrNothing(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidValuesAreRejected(t *testing.T) {
 	failed := func(name, reason string) string {
 		return "ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + reason
 	}
@@ -121,7 +121,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func TestPresentValueIsAlwaysTaken(t *testing.T) {
+func TestCurrentValueIsAlwaysAccepted(t *testing.T) {
 	s, _ := newStore(t, map[string]string{"port": "7000"})
 	for i := range parameters {
 		p := &parameters[i]
@@ -136,17 +136,17 @@ func TestPresentValueIsAlwaysTaken(t *testing.T) {
 
 // obeyedElsewhere are parameters whose values are read where they are needed: by the cluster's catalog, the page, INFO,
 // and links to other servers.
-var obeyedElsewhere = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
+var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
 	"stall-timeout":      true,
 	"rdbcompression":     true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true, "sentinel-master-name": true,
 	"latency-tracking-info-percentiles": true, "tls-client-cert-file": true, "tls-client-key-file": true, "tls-replication": true}
 
 // A value that a parameter takes must have an effect, or the table says why not.
-func TestEveryTakenValueHasAnEffectOrAReason(t *testing.T) {
+func TestEveryMutableParameterHasEffectOrReason(t *testing.T) {
 	for i := range parameters {
 		p := &parameters[i]
-		if p.immutable || p.internal || p.fixedReason != "" || p.noEffectReason != "" || obeyedElsewhere[p.name] {
+		if p.immutable || p.internal || p.fixedReason != "" || p.noEffectReason != "" || readOnDemand[p.name] {
 			continue
 		}
 		s, h := newStore(t, nil)
@@ -207,7 +207,7 @@ func TestGet(t *testing.T) {
 	}
 }
 
-func TestAliasSetsTheSame(t *testing.T) {
+func TestAliasSetsSameParameter(t *testing.T) {
 	s, h := newStore(t, nil)
 	if err := set(s, "hash-max-ziplist-entries", "3"); err != "" {
 		t.Fatal(err)
@@ -274,7 +274,7 @@ func TestStartValues(t *testing.T) {
 	}
 }
 
-func TestDefaultsAreTheEngines(t *testing.T) {
+func TestDefaultsMatchEngineDefaults(t *testing.T) {
 	_, h := newStore(t, nil)
 	if !reflect.DeepEqual(h.last.Engine, engine.DefaultConfig()) {
 		t.Errorf("%+v\nwant %+v", h.last.Engine, engine.DefaultConfig())
@@ -305,13 +305,13 @@ func TestScopes(t *testing.T) {
 func TestSplit(t *testing.T) {
 	s, h := newStore(t, nil)
 	applied := h.times
-	words := func(w ...string) (out [][]byte) {
+	toArgs := func(w ...string) (out [][]byte) {
 		for _, x := range w {
 			out = append(out, []byte(x))
 		}
 		return out
 	}
-	wide, own, err := s.Split(words("LOGLEVEL", "debug", "Hash-Max-Ziplist-Entries", "7", "maxmemory", "1mb", "client-output-buffer-limit", "replica 0 0 0"))
+	wide, own, err := s.Split(toArgs("LOGLEVEL", "debug", "Hash-Max-Ziplist-Entries", "7", "maxmemory", "1mb", "client-output-buffer-limit", "replica 0 0 0"))
 	if err != "" || fmt.Sprintf("%s", own) != "[LOGLEVEL debug]" || !slices.Equal(wide, []string{
 		"hash-max-listpack-entries", "7", "maxmemory", "1048576",
 		"client-output-buffer-limit", "normal 0 0 0 slave 0 0 0 pubsub 33554432 8388608 60",
@@ -319,7 +319,7 @@ func TestSplit(t *testing.T) {
 		t.Errorf("%q, %q, %s", wide, own, err)
 	}
 	for _, wrong := range [][]string{{"timeout"}, {"timeout", "x"}, {"timeout", "1", "loglevel", "x"}} {
-		if wide, own, err := s.Split(words(wrong...)); err == "" || wide != nil || own != nil {
+		if wide, own, err := s.Split(toArgs(wrong...)); err == "" || wide != nil || own != nil {
 			t.Errorf("%q: %q, %q", wrong, wide, own)
 		}
 	}
@@ -355,9 +355,9 @@ func TestAdopt(t *testing.T) {
 
 // What the cluster has set goes for a node that can take fewer clients, too: as far as it
 // can.
-func TestClusterAsksForMoreClients(t *testing.T) {
+func TestAdoptMaxClientsAboveCapacity(t *testing.T) {
 	s, h := newStore(t, nil)
-	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || h.last.Limits.MaxClients != mostClients || s.Value("maxclients") != "4000000" {
+	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || h.last.Limits.MaxClients != clientCapacity || s.Value("maxclients") != "4000000" {
 		t.Errorf("%v, %d clients", err, h.last.Limits.MaxClients)
 	}
 }

@@ -13,31 +13,31 @@ import (
 )
 
 // pair is two hubs whose lists a test carries by hand: what one tells the other hears.
-type pair struct {
+type hubPair struct {
 	t        *testing.T
 	from, to *Hub
 }
 
-func newPair(t *testing.T) *pair {
-	p := &pair{t, New(), New()}
+func newHubPair(t *testing.T) *hubPair {
+	p := &hubPair{t, New(), New()}
 	p.from.incarnation, p.to.incarnation = 11, 22
 	p.to.server = &session.Server{Env: &saga.Env{}}
 	p.from.peers[2] = &peerNode{number: 2, incarnation: 22, outbound: outboundState{needsFull: true}}
-	p.forget()
+	p.resetReceiver()
 	return p
 }
 
 // forget makes the hearer forget, as if it had taken the teller to be down.
-func (p *pair) forget() {
-	if was := p.to.peers[1]; was != nil {
-		p.to.removePeer(was)
+func (p *hubPair) resetReceiver() {
+	if prev := p.to.peers[1]; prev != nil {
+		p.to.removePeer(prev)
 	}
 	p.to.peers[1] = &peerNode{number: 1, incarnation: 11}
 	p.to.refreshUnfilteredPeers()
 }
 
 // listen changes who listens to a topic at the teller.
-func (p *pair) listen(key topicKey, n int) {
+func (p *hubPair) setSubscribers(key topicKey, n int) {
 	t := p.from.topics[key.kind][key.name]
 	if t == nil {
 		if n == 0 {
@@ -54,7 +54,7 @@ func (p *pair) listen(key topicKey, n int) {
 }
 
 // next returns the next list as it travels, false if there is none.
-func (p *pair) next() (content []byte, through uint64, mustSend bool) {
+func (p *hubPair) next() (content []byte, through uint64, mustSend bool) {
 	peer := p.from.peers[2]
 	if !peer.outbound.needsFull && len(peer.outbound.dirty) == 0 {
 		return nil, 0, false
@@ -63,7 +63,7 @@ func (p *pair) next() (content []byte, through uint64, mustSend bool) {
 	return l.append(nil), through, true
 }
 
-func (p *pair) hear(content []byte) (taken bool) {
+func (p *hubPair) deliver(content []byte) (applied bool) {
 	p.t.Helper()
 	l, err := parseInterestUpdate(content)
 	if err != nil {
@@ -73,14 +73,14 @@ func (p *pair) hear(content []byte) (taken bool) {
 }
 
 // tell carries all lists over.
-func (p *pair) tell() {
+func (p *hubPair) deliverAll() {
 	p.t.Helper()
 	for tries := 0; ; tries++ {
 		content, through, mustSend := p.next()
 		switch {
 		case !mustSend:
 			return
-		case p.hear(content):
+		case p.deliver(content):
 			p.from.peers[2].outbound.ack(through)
 		case tries > 3:
 			p.t.Fatal("the lists never come through")
@@ -91,7 +91,7 @@ func (p *pair) tell() {
 }
 
 // same checks that the hearer knows what is so, and nothing else.
-func (p *pair) same() {
+func (p *hubPair) checkConverged() {
 	p.t.Helper()
 	want, got := map[topicKey]int{}, map[topicKey]int{}
 	for k := range numKinds {
@@ -126,18 +126,18 @@ func (p *pair) same() {
 }
 
 // Whatever is lost, late, twice or forgotten: in the end the peer knows what is so.
-func TestListsComeThrough(t *testing.T) {
+func TestInterestUpdatesConverge(t *testing.T) {
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		p := newPair(t)
+		p := newHubPair(t)
 		var late [][]byte
 		for range 60 {
 			switch r.IntN(10) {
 			case 0:
-				p.forget()
+				p.resetReceiver()
 			case 1, 2:
 				if len(late) > 0 {
-					p.hear(late[r.IntN(len(late))])
+					p.deliver(late[r.IntN(len(late))])
 				}
 			case 3:
 				if content, _, mustSend := p.next(); mustSend { // lost, or late: the teller does not know which
@@ -147,14 +147,14 @@ func TestListsComeThrough(t *testing.T) {
 			case 4:
 				content, through, mustSend := p.next()
 				p.from.peers[2].outbound.restart() // a new stream
-				if mustSend && p.hear(content) {
+				if mustSend && p.deliver(content) {
 					p.from.peers[2].outbound.ack(through)
 				}
 				if p.from.peers[2].outbound.acked != 0 {
 					t.Fatal("what went before the new stream counts")
 				}
 			case 5:
-				if content, through, mustSend := p.next(); mustSend && p.hear(content) {
+				if content, through, mustSend := p.next(); mustSend && p.deliver(content) {
 					p.from.peers[2].outbound.ack(through)
 				} else if mustSend {
 					p.from.peers[2].outbound.restart()
@@ -162,40 +162,40 @@ func TestListsComeThrough(t *testing.T) {
 			default:
 				for range r.IntN(2000) / 10 {
 					key := topicKey{kind(r.IntN(int(monitorKind))), fmt.Sprintf("topic %0*d", 1+r.IntN(300), r.IntN(100))}
-					p.listen(key, r.IntN(3))
+					p.setSubscribers(key, r.IntN(3))
 				}
 			}
 		}
-		p.listen(topicKey{channelKind, "last"}, 1)
-		p.tell()
-		p.same()
+		p.setSubscribers(topicKey{channelKind, "last"}, 1)
+		p.deliverAll()
+		p.checkConverged()
 		for _, l := range late {
-			p.hear(l)
+			p.deliver(l)
 		}
-		p.same()
+		p.checkConverged()
 	}
 }
 
 // A peer whose list is not there yet, or has no room, gets everything.
-func TestUnknownPeerGetsEverything(t *testing.T) {
-	p := newPair(t)
+func TestUnsyncedPeerReceivesAllMessages(t *testing.T) {
+	p := newHubPair(t)
 	targets := func() []target { list, _ := p.to.appendTargets(nil, channelKind, []byte("x")); return list }
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 0}) {
 		t.Fatalf("sent to %v", got)
 	}
-	p.tell()
+	p.deliverAll()
 	if got := targets(); len(got) != 0 {
 		t.Fatalf("sent to %v", got)
 	}
-	p.listen(topicKey{channelKind, "x"}, 3)
-	p.listen(topicKey{patternKind, "x*"}, 2)
-	p.tell()
+	p.setSubscribers(topicKey{channelKind, "x"}, 3)
+	p.setSubscribers(topicKey{patternKind, "x*"}, 2)
+	p.deliverAll()
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 5}) {
 		t.Fatalf("sent to %v", got)
 	}
 	p.to.peers[1].inbound.size = maxInterests
-	p.listen(topicKey{channelKind, "too much"}, 1)
-	p.tell()
+	p.setSubscribers(topicKey{channelKind, "too much"}, 1)
+	p.deliverAll()
 	if got, _ := p.to.appendTargets(nil, channelKind, []byte("too much")); len(got) != 1 {
 		t.Fatalf("sent to %v", got)
 	}
@@ -207,20 +207,20 @@ func TestUnknownPeerGetsEverything(t *testing.T) {
 }
 
 // Many that come and go while a peer does not answer take no more memory than a list.
-func TestWhatPeerDoesNotTakeIsBounded(t *testing.T) {
-	p := newPair(t)
-	p.tell()
+func TestPendingChangesAreBounded(t *testing.T) {
+	p := newHubPair(t)
+	p.deliverAll()
 	for i := range 3 * maxPendingRemovals {
 		key := topicKey{channelKind, fmt.Sprint(i)}
-		p.listen(key, 1)
-		p.listen(key, 0)
+		p.setSubscribers(key, 1)
+		p.setSubscribers(key, 0)
 		if n := len(p.from.peers[2].outbound.dirty); n > maxPendingRemovals+1 {
 			t.Fatalf("%d changes wait", n)
 		}
 	}
-	p.listen(topicKey{channelKind, "last"}, 1)
-	p.tell()
-	p.same()
+	p.setSubscribers(topicKey{channelKind, "last"}, 1)
+	p.deliverAll()
+	p.checkConverged()
 }
 
 func TestMalformedMessages(t *testing.T) {
@@ -250,13 +250,13 @@ func TestMalformedMessages(t *testing.T) {
 	if h.receiveInterest(1, whole, nil) == nil || h.peerListener(false)(1, message, func([]byte) {}) == nil {
 		t.Error("a question that is none, or a message that is a question, is taken")
 	}
-	var answer []byte
-	if err := h.receiveInterest(1, whole, func(b []byte) { answer = b }); err != nil || !bytes.Equal(answer, []byte{0}) {
-		t.Errorf("a stranger is answered %x, %v", answer, err)
+	var response []byte
+	if err := h.receiveInterest(1, whole, func(b []byte) { response = b }); err != nil || !bytes.Equal(response, []byte{0}) {
+		t.Errorf("a stranger is answered %x, %v", response, err)
 	}
 }
 
-func FuzzList(f *testing.F) {
+func FuzzInterestUpdate(f *testing.F) {
 	f.Add([]byte{updateFirst | updateFull | updateLast, 1, 1, 0, 1, 1, 'x'})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l, err := parseInterestUpdate(b)
@@ -264,7 +264,7 @@ func FuzzList(f *testing.F) {
 			return
 		}
 		var names []string
-		p := newPair(t)
+		p := newHubPair(t)
 		p.to.applyUpdate(p.to.peers[1], &l)
 		l.each(func(_ kind, name []byte, _ uint32) { names = append(names, string(name)) })
 		for k := range numKinds {

@@ -10,7 +10,7 @@ import (
 )
 
 // psubscribe subscribes to n patterns, each made from the format and its number.
-func (c *raw) psubscribe(format string, n int) {
+func (c *rawClient) psubscribe(format string, n int) {
 	c.t.Helper()
 	for i := range n {
 		c.do("PSUBSCRIBE "+fmt.Sprintf(format, i), fmt.Sprintf("*3 psubscribe "+format+" :%d", i, i+1))
@@ -18,11 +18,11 @@ func (c *raw) psubscribe(format string, n int) {
 }
 
 func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		admin, victim, prefixes := dial(t, g), dial(t, g), dial(t, g)
 		admin.do("ACL SETUSER attacker on >pw +psubscribe allchannels", "+OK")
 		admin.do("CONFIG SET notify-keyspace-events KA", "+OK")
-		attack := func(format string, n int) *raw {
+		attack := func(format string, n int) *rawClient {
 			c := dial(t, g)
 			c.do("AUTH attacker pw", "+OK")
 			c.psubscribe(format, n)
@@ -30,7 +30,7 @@ func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
 		}
 		full := attack("*a%d*", 1024)
 		full.send("PSUBSCRIBE *more*")
-		if got := full.one(); !strings.HasPrefix(got, "-ERR too many pattern subscriptions") {
+		if got := full.read(); !strings.HasPrefix(got, "-ERR too many pattern subscriptions") {
 			t.Fatalf("got %q beyond the quota", got)
 		}
 		full.do("PSUBSCRIBE cheap*", "*3 psubscribe cheap* :1025")
@@ -52,7 +52,7 @@ func TestHeavyUserDoesNotHarmOthers(t *testing.T) {
 }
 
 func TestPipelineOfExpensiveMessagesKeepsItsOrder(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		p, publish := dial(t, g), "PUBLISH "+strings.Repeat("a", 1000)
 		dial(t, g).psubscribe("*b%d*", 50)
 		p.send(publish+" x", "PING", publish+"b7 x", "CLIENT REPLY SKIP", publish+" x", publish+"b17 x", "PING")

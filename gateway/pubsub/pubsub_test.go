@@ -19,10 +19,10 @@ import (
 )
 
 // patience is how long a test waits for what must happen at last.
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 // node starts a node with two loops, or the portable driver.
-func node(t *testing.T, portable bool) *server.Gateway {
+func startNode(t *testing.T, portable bool) *server.Gateway {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Loops, cfg.Portable, cfg.Shards = 0, true, 2, portable, 4
@@ -35,10 +35,10 @@ func node(t *testing.T, portable bool) *server.Gateway {
 }
 
 // each runs a test with both drivers.
-func each(t *testing.T, f func(t *testing.T, g *server.Gateway)) {
+func eachDriver(t *testing.T, f func(t *testing.T, g *server.Gateway)) {
 	for name, portable := range map[string]bool{"loops": false, "portable": true} {
 		t.Run(name, func(t *testing.T) {
-			g := node(t, portable)
+			g := startNode(t, portable)
 			t.Cleanup(g.Stop)
 			f(t, g)
 		})
@@ -46,32 +46,32 @@ func each(t *testing.T, f func(t *testing.T, g *server.Gateway)) {
 }
 
 // raw is a client that sees every byte.
-type raw struct {
+type rawClient struct {
 	net.Conn
 	t  *testing.T
 	in *bufio.Reader
 }
 
-func dial(t *testing.T, g *server.Gateway) *raw {
+func dial(t *testing.T, g *server.Gateway) *rawClient {
 	t.Helper()
 	c, err := net.Dial("tcp", g.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
-	return &raw{c, t, bufio.NewReader(c)}
+	c.SetDeadline(time.Now().Add(testTimeout))
+	return &rawClient{c, t, bufio.NewReader(c)}
 }
 
 // resp3 makes a client speak RESP3.
-func (c *raw) resp3() *raw {
+func (c *rawClient) resp3() *rawClient {
 	c.t.Helper()
 	c.send("HELLO 3")
-	c.one()
+	c.read()
 	return c
 }
 
-func (c *raw) send(lines ...string) {
+func (c *rawClient) send(lines ...string) {
 	c.t.Helper()
 	if _, err := io.WriteString(c, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
 		c.t.Fatal(err)
@@ -79,7 +79,7 @@ func (c *raw) send(lines ...string) {
 }
 
 // one reads a reply and returns it with its elements on one line.
-func (c *raw) one() string {
+func (c *rawClient) read() string {
 	c.t.Helper()
 	line, err := c.in.ReadString('\n')
 	if err != nil {
@@ -101,33 +101,33 @@ func (c *raw) one() string {
 		if line[0] == '%' {
 			n *= 2
 		}
-		words := []string{line}
+		elements := []string{line}
 		for range n {
-			words = append(words, c.one())
+			elements = append(elements, c.read())
 		}
-		return strings.Join(words, " ")
+		return strings.Join(elements, " ")
 	}
 	return line
 }
 
-func (c *raw) expect(want ...string) {
+func (c *rawClient) expect(want ...string) {
 	c.t.Helper()
 	for _, w := range want {
-		if got := c.one(); got != w {
+		if got := c.read(); got != w {
 			c.t.Fatalf("got %q, want %q", got, w)
 		}
 	}
 }
 
 // do sends a command and expects its reply.
-func (c *raw) do(command, want string) {
+func (c *rawClient) do(command, want string) {
 	c.t.Helper()
 	c.send(command)
 	c.expect(want)
 }
 
 func TestOneReplyForEachName(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		c := dial(t, g)
 		c.send("SUBSCRIBE a b a", "PSUBSCRIBE a* b*", "SSUBSCRIBE s", "UNSUBSCRIBE b x", "UNSUBSCRIBE", "UNSUBSCRIBE",
 			"PUNSUBSCRIBE", "SUNSUBSCRIBE", "PING")
@@ -139,7 +139,7 @@ func TestOneReplyForEachName(t *testing.T) {
 }
 
 func TestMessages(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		two, three, p := dial(t, g), dial(t, g).resp3(), dial(t, g)
 		two.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 		three.do("SUBSCRIBE ch", ">3 subscribe ch :1")
@@ -162,7 +162,7 @@ func TestMessages(t *testing.T) {
 // A client gets its own message before the answer, and after those published
 // before it.
 func TestOwnMessageComesBeforeTheReply(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g).resp3(), dial(t, g)
 		c.do("SUBSCRIBE ch", ">3 subscribe ch :1")
 		for i := range 50 {
@@ -173,8 +173,8 @@ func TestOwnMessageComesBeforeTheReply(t *testing.T) {
 	})
 }
 
-func TestMessageComesBeforeTheEndOfItsSubscription(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+func TestMessageIsDeliveredBeforeUnsubscribeReply(t *testing.T) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g), dial(t, g)
 		for _, end := range []struct{ command, reply string }{
 			{"UNSUBSCRIBE ch", "*3 unsubscribe ch :0"}, {"UNSUBSCRIBE", "*3 unsubscribe ch :0"}, {"RESET", "+RESET"},
@@ -190,8 +190,8 @@ func TestMessageComesBeforeTheEndOfItsSubscription(t *testing.T) {
 	})
 }
 
-func TestMessagesComeWithoutReplies(t *testing.T) {
-	g := node(t, false)
+func TestMessagesAreDeliveredWithClientReplyOff(t *testing.T) {
+	g := startNode(t, false)
 	defer g.Stop()
 	c, p := dial(t, g).resp3(), dial(t, g)
 	c.send("CLIENT REPLY OFF", "SUBSCRIBE ch", "PUBLISH ch own", "GET k")
@@ -201,7 +201,7 @@ func TestMessagesComeWithoutReplies(t *testing.T) {
 }
 
 func TestPublishInTransactionsAndScripts(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g), dial(t, g)
 		c.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 		p.send("MULTI", "PUBLISH ch one", "SET k v", "PUBLISH ch two", "EXEC")
@@ -213,7 +213,7 @@ func TestPublishInTransactionsAndScripts(t *testing.T) {
 		own := dial(t, g).resp3()
 		own.send("SUBSCRIBE ch", "MULTI", "PUBLISH ch in", "EXEC", "PING")
 		own.expect(">3 subscribe ch :1", "+OK", "+QUEUED", "*1 :2")
-		got := own.one() + " " + own.one()
+		got := own.read() + " " + own.read()
 		if got != ">3 message ch in +PONG" && got != "+PONG >3 message ch in" {
 			t.Errorf("got %q", got)
 		}
@@ -222,11 +222,11 @@ func TestPublishInTransactionsAndScripts(t *testing.T) {
 
 // Each listener gets all messages of each publisher, in their order.
 func TestOrderOfEachPublisher(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		const publishers, messages, listeners = 6, 400, 6
 		var all sync.WaitGroup
 		for i := range listeners {
-			client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), Protocol: 2 + i%2, ReadTimeout: patience})
+			client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), Protocol: 2 + i%2, ReadTimeout: testTimeout})
 			t.Cleanup(func() { client.Close() })
 			sub := client.Subscribe(t.Context(), "ch")
 			if i%3 == 0 {
@@ -245,7 +245,7 @@ func TestOrderOfEachPublisher(t *testing.T) {
 }
 
 func inOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	next := make([]int, publishers)
 	for range publishers * messages {
@@ -266,7 +266,7 @@ func inOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
 
 // publishAll publishes in bursts.
 func publishAll(t *testing.T, g *server.Gateway, p, messages int) {
-	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: patience})
+	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: testTimeout})
 	defer client.Close()
 	for n := 0; n < messages; {
 		pipe := client.Pipeline()
@@ -285,10 +285,10 @@ func publishAll(t *testing.T, g *server.Gateway, p, messages int) {
 
 // A listener that does not read is disconnected; the publisher and the others
 // do not notice.
-func TestSlowListenerIsCutOff(t *testing.T) {
+func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	for name, limit := range map[string]string{"hard": "2mb 0 0", "soft": "0 1mb 0"} {
 		t.Run(name, func(t *testing.T) {
-			each(t, func(t *testing.T, g *server.Gateway) {
+			eachDriver(t, func(t *testing.T, g *server.Gateway) {
 				slow, p := dial(t, g), dial(t, g)
 				p.send("*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$26\r\nclient-output-buffer-limit\r\n" +
 					fmt.Sprintf("$%d\r\npubsub %s", len("pubsub "+limit), limit))
@@ -298,12 +298,12 @@ func TestSlowListenerIsCutOff(t *testing.T) {
 				good.do("SUBSCRIBE ch", "*3 subscribe ch :1")
 				message := strings.Repeat("x", 60000)
 				sent := 0
-				for end := time.Now().Add(patience / 2); g.Server.Stats.OutputDisconnects.Load() == 0; sent++ {
+				for end := time.Now().Add(testTimeout / 2); g.Server.Stats.OutputDisconnects.Load() == 0; sent++ {
 					if time.Now().After(end) {
 						t.Fatalf("was not cut off by %d messages", sent)
 					}
 					p.send("PUBLISH ch " + message)
-					p.one()
+					p.read()
 					good.expect("*3 message ch " + message)
 				}
 				if n := g.Server.Stats.OutputDisconnects.Load(); n != 1 {
@@ -314,7 +314,7 @@ func TestSlowListenerIsCutOff(t *testing.T) {
 				}
 				for range 1000 {
 					p.send("PUBLISH ch x")
-					if p.one() == ":1" {
+					if p.read() == ":1" {
 						return
 					}
 				}
@@ -325,7 +325,7 @@ func TestSlowListenerIsCutOff(t *testing.T) {
 }
 
 func TestKeyspaceEvents(t *testing.T) {
-	each(t, func(t *testing.T, g *server.Gateway) {
+	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g), dial(t, g)
 		p.do("SET k before", "+OK")
 		c.do("PSUBSCRIBE __key*", "*3 psubscribe __key* :1")
@@ -335,11 +335,11 @@ func TestKeyspaceEvents(t *testing.T) {
 		for range 20 {
 			p.send("SELECT 3", "SET k v", "PUBLISH ch next", "SELECT 0", "DEL k", "MSET a 1 b 2")
 			p.expect("+OK", "+OK", ":1", "+OK")
-			p.one()
+			p.read()
 			p.expect("+OK")
 			c.expect("*4 pmessage __key* __keyspace@3__:k set", "*4 pmessage __key* __keyevent@3__:set k",
 				"*3 message ch next")
-			if line := c.one(); line == "*4 pmessage __key* __keyspace@0__:k del" { // the first round: k was there
+			if line := c.read(); line == "*4 pmessage __key* __keyspace@0__:k del" { // the first round: k was there
 				c.expect("*4 pmessage __key* __keyevent@0__:del k", "*4 pmessage __key* __keyspace@0__:a set")
 			} else if line != "*4 pmessage __key* __keyspace@0__:a set" {
 				t.Fatalf("got %q", line)
@@ -354,11 +354,11 @@ func TestKeyspaceEvents(t *testing.T) {
 	})
 }
 
-func TestNothingIsLeftBehind(t *testing.T) {
+func TestNoSubscriptionOrGoroutineLeaks(t *testing.T) {
 	before := runtime.NumGoroutine()
 	for _, portable := range []bool{false, true} {
-		g := node(t, portable)
-		var clients []*raw
+		g := startNode(t, portable)
+		var clients []*rawClient
 		for i := range 20 {
 			c := dial(t, g)
 			c.do("SUBSCRIBE ch", "*3 subscribe ch :1")
@@ -370,7 +370,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 		for _, c := range clients {
 			c.Close()
 		}
-		for end := time.Now().Add(patience); ; {
+		for end := time.Now().Add(testTimeout); ; {
 			clients, channels, patterns, shards := g.Server.Hub.Counts()
 			if clients+channels+patterns+shards == 0 {
 				break
@@ -383,7 +383,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 		p.Close()
 		g.Stop()
 	}
-	for end := time.Now().Add(patience); runtime.NumGoroutine() > before; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); runtime.NumGoroutine() > before; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%d goroutines, %d before", runtime.NumGoroutine(), before)
 		}

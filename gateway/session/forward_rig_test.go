@@ -19,34 +19,34 @@ import (
 )
 
 // patience is how long a test waits for what must come.
-const patience = 30 * time.Second
+const testTimeout = 30 * time.Second
 
 // troupe is nodes in this process that share their shards by a directory that the
 // test makes.
-type troupe struct {
-	t     testing.TB
-	nodes []*server.Gateway
-	dir   *topology.Topology
-	gone  []bool // by node: it has been stopped
+type testCluster struct {
+	t       testing.TB
+	nodes   []*server.Gateway
+	topo    *topology.Topology
+	stopped []bool // by node: it has been stopped
 }
 
-const troupeShards = 12
+const testShards = 12
 
 // newTroupe starts n nodes. Shard i is at node i mod n.
-func newTroupe(t testing.TB, n int, portable bool) *troupe {
+func newTestCluster(t testing.TB, n int, portable bool) *testCluster {
 	t.Helper()
-	return newTroupeBehind(t, n, portable, func(_, port int) int { return port })
+	return newTestClusterBehind(t, n, portable, func(_, port int) int { return port })
 }
 
 // newTroupeBehind is newTroupe for nodes that advertise another peer port than the one they listen on.
-func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *troupe {
+func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *testCluster {
 	t.Helper()
-	tr := &troupe{t: t, gone: make([]bool, n), dir: &topology.Topology{
-		Slots: topology.EvenSlots(troupeShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), ClusterName: "test",
-		Assignments: make([]topology.Assignment, troupeShards),
+	tc := &testCluster{t: t, stopped: make([]bool, n), topo: &topology.Topology{
+		Slots: topology.EvenSlots(testShards), Epoch: 2, ClusterID: strings.Repeat("0123456789", 4), ClusterName: "test",
+		Assignments: make([]topology.Assignment, testShards),
 	}}
-	for i := range tr.dir.Assignments {
-		tr.dir.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 1}
+	for i := range tc.topo.Assignments {
+		tc.topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%n + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -54,82 +54,82 @@ func newTroupeBehind(t testing.TB, n int, portable bool, advertise func(node, po
 			t.Fatal(err)
 		}
 		cfg := server.DefaultConfig()
-		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, troupeShards, l, slog.New(slog.DiscardHandler), portable
+		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, testShards, l, slog.New(slog.DiscardHandler), portable
 		cfg.ColdKeys = -1 // so that few keys are enough for prefetching
 		port := advertise(i, l.Addr().(*net.TCPAddr).Port)
 		g, err := server.Start(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { tr.stop(i) })
-		tr.nodes = append(tr.nodes, g)
-		tr.dir.Members = append(tr.dir.Members, topology.Member{
+		t.Cleanup(func() { tc.stop(i) })
+		tc.nodes = append(tc.nodes, g)
+		tc.topo.Members = append(tc.topo.Members, topology.Member{
 			Number: topology.MemberNumber(i + 1), IncarnationID: topology.IncarnationID(i + 1), ID: fmt.Sprintf("%040d", i+1), Name: fmt.Sprint("node", i+1), Host: "127.0.0.1",
 			ClientPort: g.Addr().Port, PeerPort: port, Incarnation: uint64(i + 1),
 		})
 	}
-	for i := range tr.nodes {
-		tr.follow(i)
+	for i := range tc.nodes {
+		tc.applyTopology(i)
 	}
-	for _, g := range tr.nodes {
-		for _, m := range tr.dir.Members {
-			tr.await("a stream to "+m.Name, func() bool { return g.Connected(m.Number) })
+	for _, g := range tc.nodes {
+		for _, m := range tc.topo.Members {
+			tc.await("a stream to "+m.Name, func() bool { return g.Connected(m.Number) })
 		}
 	}
-	return tr
+	return tc
 }
 
-func (tr *troupe) await(what string, ok func() bool) {
-	tr.t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
+func (tc *testCluster) await(what string, ok func() bool) {
+	tc.t.Helper()
+	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			tr.t.Fatal("not in time: ", what)
+			tc.t.Fatal("not in time: ", what)
 		}
 	}
 }
 
 // stop ends a node.
-func (tr *troupe) stop(i int) {
-	if !tr.gone[i] {
-		tr.gone[i] = true
-		tr.nodes[i].Stop()
+func (tc *testCluster) stop(i int) {
+	if !tc.stopped[i] {
+		tc.stopped[i] = true
+		tc.nodes[i].Stop()
 	}
 }
 
 // follow tells a node of the directory.
-func (tr *troupe) follow(i int) {
-	if tr.gone[i] {
+func (tc *testCluster) applyTopology(i int) {
+	if tc.stopped[i] {
 		return
 	}
-	mine := *tr.dir
+	mine := *tc.topo
 	mine.Self = topology.MemberNumber(i + 1)
-	tr.nodes[i].ApplyTopology(&mine)
+	tc.nodes[i].ApplyTopology(&mine)
 }
 
 // change makes a newer directory, of which nobody knows yet.
-func (tr *troupe) change(f func(d *topology.Topology)) {
-	next := *tr.dir
+func (tc *testCluster) change(f func(d *topology.Topology)) {
+	next := *tc.topo
 	next.Epoch++
 	next.Members = append([]topology.Member(nil), next.Members...)
 	next.Assignments = append([]topology.Assignment(nil), next.Assignments...)
 	f(&next)
-	tr.dir = &next
+	tc.topo = &next
 }
 
 // settle waits until a node's shard has done what it was told.
-func (tr *troupe) settle(i, index int) {
+func (tc *testCluster) settle(i, index int) {
 	done := make(chan struct{})
-	tr.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(*engine.Engine) { close(done) }))
+	tc.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(*engine.Engine) { close(done) }))
 	<-done
 }
 
-var troupeSlots = topology.EvenSlots(troupeShards)
+var testSlots = topology.EvenSlots(testShards)
 
 // keyAt returns a key of a shard, one of many.
 func keyAt(index, which int) string {
 	for i := 0; ; i++ {
 		k := fmt.Sprintf("key%d.%d", which, i)
-		if troupeSlots.Shard(slot.Of([]byte(k))) == index {
+		if testSlots.Shard(slot.Of([]byte(k))) == index {
 			return k
 		}
 	}
@@ -142,18 +142,18 @@ type rawClient struct {
 	in *bufio.Reader
 }
 
-func (tr *troupe) dial(i int) *rawClient {
-	tr.t.Helper()
-	c, err := net.Dial("tcp", tr.nodes[i].Addr().String())
+func (tc *testCluster) dial(i int) *rawClient {
+	tc.t.Helper()
+	c, err := net.Dial("tcp", tc.nodes[i].Addr().String())
 	if err != nil {
-		tr.t.Fatal(err)
+		tc.t.Fatal(err)
 	}
-	tr.t.Cleanup(func() { c.Close() })
-	return &rawClient{tr.t, c.(*net.TCPConn), bufio.NewReader(c)}
+	tc.t.Cleanup(func() { c.Close() })
+	return &rawClient{tc.t, c.(*net.TCPConn), bufio.NewReader(c)}
 }
 
 // words encodes a command.
-func words(list ...string) []byte {
+func encodeCommand(list ...string) []byte {
 	out := fmt.Appendf(nil, "*%d\r\n", len(list))
 	for _, w := range list {
 		out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(w), w)
@@ -172,7 +172,7 @@ func (c *rawClient) send(b []byte) {
 // brackets.
 func (c *rawClient) read() string {
 	c.t.Helper()
-	if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 		c.t.Fatal(err)
 	}
 	v, err := c.value()
@@ -219,7 +219,7 @@ func (c *rawClient) value() (string, error) {
 // do sends a command and reads its reply.
 func (c *rawClient) do(list ...string) string {
 	c.t.Helper()
-	c.send(words(list...))
+	c.send(encodeCommand(list...))
 	return c.read()
 }
 
@@ -228,7 +228,7 @@ func (c *rawClient) expect(pairs ...string) {
 	c.t.Helper()
 	var all []byte
 	for i := 0; i < len(pairs); i += 2 {
-		all = append(all, words(strings.Fields(pairs[i])...)...)
+		all = append(all, encodeCommand(strings.Fields(pairs[i])...)...)
 	}
 	c.send(all)
 	for i := 0; i < len(pairs); i += 2 {

@@ -18,10 +18,10 @@ import (
 // by the connection, or not at all, is answered in its order.
 func TestPipelinesKeepTheirOrder(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 3, portable)
+		tc := newTestCluster(t, 3, portable)
 		var all sync.WaitGroup
-		for i := range tr.nodes {
-			all.Go(func() { mixedPipeline(tr.dial(i), i, 2000) })
+		for i := range tc.nodes {
+			all.Go(func() { mixedPipeline(tc.dial(i), i, 2000) })
 		}
 		all.Wait()
 	})
@@ -35,7 +35,7 @@ func mixedPipeline(c *rawClient, seed, n int) {
 	var want []string
 	var in []byte
 	add := func(reply string, list ...string) {
-		in = append(in, words(list...)...)
+		in = append(in, encodeCommand(list...)...)
 		want = append(want, reply)
 	}
 	for i := range n {
@@ -84,28 +84,28 @@ func mixedPipeline(c *rawClient, seed, n int) {
 }
 
 // busy keeps a shard from running until the end of f, once a request waits there.
-func (tr *troupe) busy(i, index int, f func(waiting func(n int))) {
-	h := tr.nodes[i].Node.Env.Shards[index]
+func (tc *testCluster) withLockedShard(i, index int, f func(waiting func(n int))) {
+	h := tc.nodes[i].Node.Env.Shards[index]
 	for !h.Mailbox.TryLock() {
 		runtime.Gosched()
 	}
 	defer h.Mailbox.Unlock()
 	f(func(n int) {
-		tr.await("requests at the busy shard", func() bool { return h.Mailbox.UserMessageCount() >= n })
+		tc.await("requests at the busy shard", func() bool { return h.Mailbox.UserMessageCount() >= n })
 	})
 }
 
 // What is quick waits for what is slow, wherever that is.
-func TestSlowRepliesFirst(t *testing.T) {
+func TestFastRepliesWaitForEarlierSlowReply(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 3, portable)
-		for _, where := range []int{0, 1, 2} {
-			c := tr.dial(0)
-			slow, far, near := keyAt(where, 1), keyAt(where+3, 2), keyAt(3, 3)
-			tr.busy(where, where, func(waiting func(int)) {
+		tc := newTestCluster(t, 3, portable)
+		for _, slowNode := range []int{0, 1, 2} {
+			c := tc.dial(0)
+			slow, remoteKey, localKey := keyAt(slowNode, 1), keyAt(slowNode+3, 2), keyAt(3, 3)
+			tc.withLockedShard(slowNode, slowNode, func(waiting func(int)) {
 				c.send(slices.Concat(
-					words("SET", slow, "slow"), words("SET", far, "far"), words("SET", near, "near"),
-					words("GET", keyAt(5, 4)), words("STRLEN", near), words("PING"), words("GET", slow),
+					encodeCommand("SET", slow, "slow"), encodeCommand("SET", remoteKey, "far"), encodeCommand("SET", localKey, "near"),
+					encodeCommand("GET", keyAt(5, 4)), encodeCommand("STRLEN", localKey), encodeCommand("PING"), encodeCommand("GET", slow),
 				))
 				waiting(1)
 				if err := c.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {
@@ -117,7 +117,7 @@ func TestSlowRepliesFirst(t *testing.T) {
 			})
 			for _, want := range []string{"+OK", "+OK", "+OK", "nil", ":4", "+PONG", "$slow"} {
 				if got := c.read(); got != want {
-					t.Fatalf("slow at node %d: %q, want %q", where+1, got, want)
+					t.Fatalf("slow at node %d: %q, want %q", slowNode+1, got, want)
 				}
 			}
 		}
@@ -127,27 +127,27 @@ func TestSlowRepliesFirst(t *testing.T) {
 // CLIENT REPLY is obeyed by commands that are carried out elsewhere.
 func TestClientReplyAndForwarding(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 3, portable)
-		c := tr.dial(0)
-		far, near := keyAt(1, 1), keyAt(0, 1)
+		tc := newTestCluster(t, 3, portable)
+		c := tc.dial(0)
+		remoteKey, localKey := keyAt(1, 1), keyAt(0, 1)
 		for range 20 {
 			c.expect(
-				"DEL "+far+" "+near, ":"+c.do("EXISTS", far, near)[1:],
-				"INCR "+far, ":1",
+				"DEL "+remoteKey+" "+localKey, ":"+c.do("EXISTS", remoteKey, localKey)[1:],
+				"INCR "+remoteKey, ":1",
 				"CLIENT REPLY SKIP", "",
-				"INCR "+far, "",
-				"INCR "+far, ":3",
+				"INCR "+remoteKey, "",
+				"INCR "+remoteKey, ":3",
 				"CLIENT REPLY SKIP", "",
-				"INCR "+near, "",
-				"GET "+far, "$3",
+				"INCR "+localKey, "",
+				"GET "+remoteKey, "$3",
 				"CLIENT REPLY OFF", "",
-				"INCR "+far, "",
-				"INCR "+near, "",
-				"LPUSH "+far+" x", "",
-				"GET "+far, "",
+				"INCR "+remoteKey, "",
+				"INCR "+localKey, "",
+				"LPUSH "+remoteKey+" x", "",
+				"GET "+remoteKey, "",
 				"CLIENT REPLY ON", "+OK",
-				"GET "+far, "$4",
-				"GET "+near, "$2",
+				"GET "+remoteKey, "$4",
+				"GET "+localKey, "$2",
 			)
 		}
 	})
@@ -156,20 +156,20 @@ func TestClientReplyAndForwarding(t *testing.T) {
 // A client that has said its last gets all replies before its connection ends.
 func TestHalfClosedClients(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 3, portable)
+		tc := newTestCluster(t, 3, portable)
 		for round := range 5 {
-			c := tr.dial(round % 3)
+			c := tc.dial(round % 3)
 			var in []byte
 			const count = 500
 			for i := range count {
-				in = append(in, words("APPEND", keyAt(i%troupeShards, 100+round), "x")...)
+				in = append(in, encodeCommand("APPEND", keyAt(i%testShards, 100+round), "x")...)
 			}
 			c.send(in)
 			if err := c.CloseWrite(); err != nil {
 				t.Fatal(err)
 			}
 			for i := range count {
-				if got, want := c.read(), fmt.Sprint(":", i/troupeShards+1); got != want {
+				if got, want := c.read(), fmt.Sprint(":", i/testShards+1); got != want {
 					t.Fatalf("reply %d is %s, want %s", i, got, want)
 				}
 			}
@@ -182,17 +182,17 @@ func TestHalfClosedClients(t *testing.T) {
 
 func TestLargeValuesAcrossNodes(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 3, portable)
+		tc := newTestCluster(t, 3, portable)
 		var all sync.WaitGroup
-		for i := range tr.nodes {
+		for i := range tc.nodes {
 			all.Go(func() {
-				c := tr.dial(i)
+				c := tc.dial(i)
 				var in []byte
 				for j := range 2 {
 					value := strings.Repeat(string(rune('a'+j)), 5<<20)
-					in = append(in, words("SET", keyAt(j, i), value)...)
-					in = append(in, words("STRLEN", keyAt(j, i))...)
-					in = append(in, words("GET", keyAt(j, i))...)
+					in = append(in, encodeCommand("SET", keyAt(j, i), value)...)
+					in = append(in, encodeCommand("STRLEN", keyAt(j, i))...)
+					in = append(in, encodeCommand("GET", keyAt(j, i))...)
 				}
 				go func() {
 					if _, err := c.Write(in); err != nil {
@@ -214,14 +214,14 @@ func TestLargeValuesAcrossNodes(t *testing.T) {
 }
 
 func TestRESP3AcrossNodes(t *testing.T) {
-	tr := newTroupe(t, 3, false)
-	for i := range tr.nodes {
-		c := tr.dial(i)
+	tc := newTestCluster(t, 3, false)
+	for i := range tc.nodes {
+		c := tc.dial(i)
 		c.do("HELLO", "3")
 		for _, index := range []int{0, 1, 2} {
 			k := keyAt(index, 1)
 			c.expect(
-				"DEL "+k, c.read3(k),
+				"DEL "+k, c.predictDel(k),
 				"HSET "+k+" f v", ":1",
 				"HGETALL "+k, "%[$f $v]",
 				"HGET "+k+" nothing", "_",
@@ -232,27 +232,27 @@ func TestRESP3AcrossNodes(t *testing.T) {
 				"SADD "+k+" m", ":1",
 				"SMEMBERS "+k, "~[$m]",
 			)
-			old := tr.dial(i)
+			old := tc.dial(i)
 			old.expect("SMEMBERS "+k, "*[$m]") // another client of the same loop and stream
 		}
 	}
 }
 
 // read3 tells what DEL will answer.
-func (c *rawClient) read3(key string) string { return c.do("EXISTS", key) }
+func (c *rawClient) predictDel(key string) string { return c.do("EXISTS", key) }
 
 // Errors of forwarded commands count at the node of the client, as its own do.
 func TestForwardedErrorsAreCounted(t *testing.T) {
-	tr := newTroupe(t, 3, false)
-	c := tr.dial(0)
-	far := keyAt(1, 1)
-	c.expect("CONFIG RESETSTAT", "+OK", "SET "+far+" text", "+OK")
+	tc := newTestCluster(t, 3, false)
+	c := tc.dial(0)
+	remoteKey := keyAt(1, 1)
+	c.expect("CONFIG RESETSTAT", "+OK", "SET "+remoteKey+" text", "+OK")
 	for range 3 {
-		if got := c.do("LPUSH", far, "x"); !strings.HasPrefix(got, "-WRONGTYPE") {
+		if got := c.do("LPUSH", remoteKey, "x"); !strings.HasPrefix(got, "-WRONGTYPE") {
 			t.Fatal(got)
 		}
 	}
-	if got := c.do("INCR", far); !strings.HasPrefix(got, "-ERR") {
+	if got := c.do("INCR", remoteKey); !strings.HasPrefix(got, "-ERR") {
 		t.Fatal(got)
 	}
 	if got := c.info("cmdstat_lpush"); !strings.Contains(got, "calls=3,") || !strings.HasSuffix(got, "failed_calls=3") {
@@ -269,7 +269,7 @@ func TestForwardedErrorsAreCounted(t *testing.T) {
 // answered when the other nodes have told of theirs.
 func TestClientListShowsItsOwnInput(t *testing.T) {
 	for _, nodes := range []int{1, 2} {
-		c := newTroupe(t, nodes, false).dial(0)
+		c := newTestCluster(t, nodes, false).dial(0)
 		if got := c.do("CLIENT", "LIST"); !strings.Contains(got, " qbuf=26 ") || !strings.Contains(got, " cmd=client|list ") {
 			t.Errorf("%d nodes: %s", nodes, got)
 		}
@@ -278,37 +278,37 @@ func TestClientListShowsItsOwnInput(t *testing.T) {
 
 // Blocked clients, transactions and single commands take turns on one connection.
 func TestForwardingBetweenOtherCommands(t *testing.T) {
-	tr := newTroupe(t, 3, false)
-	c := tr.dial(0)
-	far, near := keyAt(1, 1), keyAt(0, 1)
+	tc := newTestCluster(t, 3, false)
+	c := tc.dial(0)
+	remoteKey, localKey := keyAt(1, 1), keyAt(0, 1)
 	for range 20 {
 		c.expect(
-			"SET "+far+" 1", "+OK",
+			"SET "+remoteKey+" 1", "+OK",
 			"MULTI", "+OK",
-			"INCR "+far, "+QUEUED",
-			"INCR "+near, "+QUEUED",
-			"EXEC", "*[:2 "+c.next(near)+"]",
-			"INCR "+far, ":3",
+			"INCR "+remoteKey, "+QUEUED",
+			"INCR "+localKey, "+QUEUED",
+			"EXEC", "*[:2 "+c.predictIncr(localKey)+"]",
+			"INCR "+remoteKey, ":3",
 			"SELECT 1", "+OK",
-			"GETDEL "+far, "nil",
-			"SET "+far+" other", "+OK",
-			"GETDEL "+far, "$other",
+			"GETDEL "+remoteKey, "nil",
+			"SET "+remoteKey+" other", "+OK",
+			"GETDEL "+remoteKey, "$other",
 			"SELECT 0", "+OK",
-			"GET "+far, "$3",
-			"MSET "+far+" 7 "+near+" 0", "+OK",
-			"GET "+far, "$7",
-			"EVAL return(redis.call('INCR',KEYS[1])) 1 "+far, ":8",
-			"GET "+far, "$8",
-			"DEL "+far, ":1",
-			"RPUSH "+far+" a", ":1",
-			"BLPOP "+far+" 1", "*[$"+far+" $a]",
-			"EXISTS "+far, ":0",
+			"GET "+remoteKey, "$3",
+			"MSET "+remoteKey+" 7 "+localKey+" 0", "+OK",
+			"GET "+remoteKey, "$7",
+			"EVAL return(redis.call('INCR',KEYS[1])) 1 "+remoteKey, ":8",
+			"GET "+remoteKey, "$8",
+			"DEL "+remoteKey, ":1",
+			"RPUSH "+remoteKey+" a", ":1",
+			"BLPOP "+remoteKey+" 1", "*[$"+remoteKey+" $a]",
+			"EXISTS "+remoteKey, ":0",
 		)
 	}
 }
 
 // next is what INCR will answer.
-func (c *rawClient) next(key string) string {
+func (c *rawClient) predictIncr(key string) string {
 	n, _ := strconv.Atoi(strings.TrimPrefix(c.do("GET", key), "$"))
 	return fmt.Sprint(":", n+1)
 }
@@ -326,10 +326,10 @@ func TestForwardingDoesNotAllocate(t *testing.T) {
 	if os.Getenv("TROUPE_TEST_LOG_DELAY") != "" {
 		t.Skip("a log takes memory")
 	}
-	tr := newTroupe(t, 2, false)
+	tc := newTestCluster(t, 2, false)
 	for name, list := range map[string][]string{"GET": {"GET", keyAt(1, 1)}, "SET": {"SET", keyAt(1, 1), "value"}} {
-		c := tr.dial(0)
-		in := words(list...)
+		c := tc.dial(0)
+		in := encodeCommand(list...)
 		c.do("SET", keyAt(1, 1), "value")
 		out := make([]byte, 64)
 		once := func() {
@@ -360,14 +360,14 @@ func TestForwardingDoesNotAllocate(t *testing.T) {
 }
 
 // A call on keys of several nodes that ends at once, as it is refused, is answered before the commands behind it.
-func TestRefusedCallIsAnsweredInItsPlace(t *testing.T) {
+func TestRejectedCallRepliesInOrder(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		c := newTroupe(t, 3, portable).dial(0)
+		c := newTestCluster(t, 3, portable).dial(0)
 		keys := strings.Join([]string{keyAt(0, 1), keyAt(1, 1), keyAt(2, 1)}, " ")
 		const refused = "-ERR BITOP NOT must be called with a single source key."
 		c.expect("BITOP NOT "+keys, refused, "PING", "+PONG", "BITOP NOT "+keys, refused, "MULTI", "+OK", "DISCARD", "+OK",
 			"CLIENT REPLY SKIP", "", "BITOP NOT "+keys, "", "GET "+keyAt(0, 1), "nil", "BITOP NOT "+keys, refused, "GET "+keyAt(1, 1), "nil")
-		c.send(slices.Concat(words(strings.Fields("BITOP NOT "+keys)...), []byte("*x\r\n")))
+		c.send(slices.Concat(encodeCommand(strings.Fields("BITOP NOT "+keys)...), []byte("*x\r\n")))
 		if got := c.read(); got != refused {
 			t.Errorf("%q before a protocol error", got)
 		}

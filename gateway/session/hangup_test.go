@@ -10,39 +10,39 @@ import (
 )
 
 // TestClientsThatVanish: clients go away in the middle of their sagas over nodes. Each saga ends whole or not at all, and leaves no key locked.
-func TestClientsThatVanish(t *testing.T) {
+func TestClientsDisconnectDuringSagas(t *testing.T) {
 	a, b, list, other := keyAt(0, 0), keyAt(1, 0), keyAt(1, 1), keyAt(0, 1)
 	transfer := "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])"
 	calls := [][]byte{
-		words("MSET", a, "0", b, "0"),
-		words("MGET", a, b),
-		words("EVAL", transfer, "2", a, b),
-		slices.Concat(words("WATCH", a, b), words("MULTI"), words("INCR", a), words("PING"), words("DECR", b), words("EXEC")),
-		words("RPUSH", list, "x"),
-		words("BLPOP", list, other, "0"),
-		words("BLMOVE", list, other, "LEFT", "LEFT", "0"),
-		words("DBSIZE"),
+		encodeCommand("MSET", a, "0", b, "0"),
+		encodeCommand("MGET", a, b),
+		encodeCommand("EVAL", transfer, "2", a, b),
+		slices.Concat(encodeCommand("WATCH", a, b), encodeCommand("MULTI"), encodeCommand("INCR", a), encodeCommand("PING"), encodeCommand("DECR", b), encodeCommand("EXEC")),
+		encodeCommand("RPUSH", list, "x"),
+		encodeCommand("BLPOP", list, other, "0"),
+		encodeCommand("BLMOVE", list, other, "LEFT", "LEFT", "0"),
+		encodeCommand("DBSIZE"),
 	}
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 2, portable)
+		tc := newTestCluster(t, 2, portable)
 		var clients sync.WaitGroup
 		for i := range 4 {
 			clients.Go(func() {
 				for range 100 {
-					vanish(t, tr.nodes[i%2].Addr().String(), calls)
+					sendAndDisconnect(t, tc.nodes[i%2].Addr().String(), calls)
 				}
 			})
 		}
 		clients.Wait()
-		c := tr.dial(0)
+		c := tc.dial(0)
 		c.do("DEL", list, other)
 		sum := "return (redis.call('GET', KEYS[1]) or 0) + (redis.call('GET', KEYS[2]) or 0)"
 		if got := c.do("EVAL", sum, "2", a, b); got != ":0" {
 			t.Errorf("the sum is %s", got)
 		}
-		for i, g := range tr.nodes {
-			tr.await("no blocked client", func() bool { return g.Server.Stats.Blocked.Load() == 0 })
-			if got := tr.dial(i).info("troupe_recovered_panics"); got != "0" {
+		for i, g := range tc.nodes {
+			tc.await("no blocked client", func() bool { return g.Server.Stats.Blocked.Load() == 0 })
+			if got := tc.dial(i).info("troupe_recovered_panics"); got != "0" {
 				t.Errorf("node %d has met %q panics", i, got)
 			}
 		}
@@ -50,7 +50,7 @@ func TestClientsThatVanish(t *testing.T) {
 }
 
 // vanish sends some of the calls, and soon closes or resets its connection.
-func vanish(t *testing.T, addr string, calls [][]byte) {
+func sendAndDisconnect(t *testing.T, addr string, calls [][]byte) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Error(err)

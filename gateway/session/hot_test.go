@@ -30,17 +30,17 @@ type client struct {
 	tick    func()
 }
 
-func newClient(t testing.TB) *client { return newClientOf(t, 0) }
+func newClient(t testing.TB) *client { return newClientWithColdKeys(t, 0) }
 
 // newClientOf is newClient of a node that prefetches from so many keys on.
-func newClientOf(t testing.TB, coldKeys int) *client {
+func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	t.Helper()
-	rows := make([]*command.Spec, len(session.Commands))
+	specs := make([]*command.Spec, len(session.Commands))
 	for i := range session.Commands {
-		rows[i] = session.Commands[i].Spec
+		specs[i] = session.Commands[i].Spec
 	}
 	node, err := coordinator.Start(coordinator.Options{
-		Shards: 16, Seed: 1, Locals: rows, Effects: noEffects{},
+		Shards: 16, Seed: 1, Locals: specs, Effects: noEffects{},
 		Config: engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 		ColdKeys: coldKeys,
 	})
@@ -79,7 +79,7 @@ func (c *client) run(in []byte) []byte {
 }
 
 // hot are the requests whose cost is guarded, with their replies.
-var hot = []struct {
+var hotRequests = []struct {
 	name, request, reply string
 }{
 	{"SET", encode("SET key:1 value"), "+OK\r\n"},
@@ -97,9 +97,9 @@ var hot = []struct {
 }
 
 func encode(line string) string {
-	words := strings.Fields(line)
-	out := fmt.Sprintf("*%d\r\n", len(words))
-	for _, w := range words {
+	args := strings.Fields(line)
+	out := fmt.Sprintf("*%d\r\n", len(args))
+	for _, w := range args {
 		out += fmt.Sprintf("$%d\r\n%s\r\n", len(w), w)
 	}
 	return out
@@ -107,7 +107,7 @@ func encode(line string) string {
 
 func TestHotCommandsDoNotAllocate(t *testing.T) {
 	c := newClient(t)
-	for _, h := range hot {
+	for _, h := range hotRequests {
 		in := []byte(h.request)
 		c.run(in) // what is there the first time need not be made again
 		if got := string(c.run(in)); !strings.HasPrefix(got, h.reply) {
@@ -120,7 +120,7 @@ func TestHotCommandsDoNotAllocate(t *testing.T) {
 }
 
 func TestPipelinesDoNotAllocate(t *testing.T) {
-	c := newClientOf(t, -1)
+	c := newClientWithColdKeys(t, -1)
 	in := []byte(strings.Repeat(encode("SET key:1 value")+encode("GET key:1")+encode("INCR n"), 20))
 	c.run(in)
 	if got := testing.AllocsPerRun(100, func() { c.run(in) }); got != 0 {
@@ -129,7 +129,7 @@ func TestPipelinesDoNotAllocate(t *testing.T) {
 }
 
 func TestArrivalsDoNotAllocate(t *testing.T) {
-	c := newClientOf(t, -1)
+	c := newClientWithColdKeys(t, -1)
 	if !c.server.Env.Cold.Load() {
 		t.Fatal("nothing is prepared for")
 	}
@@ -146,7 +146,7 @@ func TestArrivalsDoNotAllocate(t *testing.T) {
 }
 
 func BenchmarkHot(b *testing.B) {
-	for _, h := range hot {
+	for _, h := range hotRequests {
 		b.Run(h.name, func(b *testing.B) {
 			c := newClient(b)
 			in := []byte(h.request)

@@ -40,16 +40,16 @@ func largeCommands(key func(i int) string, i int) (commands [][]string, replies 
 
 // Large words are what they were sent as, in every command that keeps them, however the
 // input is cut, at whichever node the key is.
-func TestLargeWords(t *testing.T) {
+func TestLargeArgs(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 2, portable)
-		c := tr.dial(0)
+		tc := newTestCluster(t, 2, portable)
+		c := tc.dial(0)
 		r := rand.New(rand.NewPCG(3, 4))
 		for i := range 4 {
 			commands, replies := largeCommands(func(i int) string { return keyAt(i%2, i) }, i)
 			var in []byte
 			for _, w := range commands {
-				in = append(in, words(w...)...)
+				in = append(in, encodeCommand(w...)...)
 			}
 			go func() {
 				for len(in) > 0 {
@@ -67,31 +67,31 @@ func TestLargeWords(t *testing.T) {
 				}
 			}
 		}
-		tr.await("no large word is under way", func() bool { return tr.nodes[0].Server.Stats.Arriving.Load() == 0 })
+		tc.await("no large word is under way", func() bool { return tc.nodes[0].Server.Stats.Arriving.Load() == 0 })
 	})
 }
 
 // Clients that are half way through a large word hold what they have sent, and let go of it
 // when they leave.
-func TestHalfOfALargeWord(t *testing.T) {
+func TestPartialLargeArg(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 1, portable)
-		arriving := &tr.nodes[0].Server.Stats.Arriving
+		tc := newTestCluster(t, 1, portable)
+		arriving := &tc.nodes[0].Server.Stats.Arriving
 		const announced, sent = 500_000_000, 100_000
 		var clients []*rawClient
 		for i := range 40 {
-			c := tr.dial(0)
-			c.send(fmt.Appendf(words("PING"), "*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$%d\r\n%s", announced, dbSizeRequest(i, sent)))
+			c := tc.dial(0)
+			c.send(fmt.Appendf(encodeCommand("PING"), "*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$%d\r\n%s", announced, dbSizeRequest(i, sent)))
 			c.read()
 			clients = append(clients, c)
 		}
-		tr.await("all have come", func() bool { return arriving.Load() == int64(sent*len(clients)) })
-		other := tr.dial(0)
+		tc.await("all have come", func() bool { return arriving.Load() == int64(sent*len(clients)) })
+		other := tc.dial(0)
 		other.expect("SET key value", "+OK", "GET key", "$value")
 		for _, c := range clients {
 			c.Close()
 		}
-		tr.await("nothing is held", func() bool { return arriving.Load() == 0 })
+		tc.await("nothing is held", func() bool { return arriving.Load() == 0 })
 		other.expect("GET key", "$value")
 	})
 }

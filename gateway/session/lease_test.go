@@ -10,7 +10,7 @@ import (
 
 // A loop may stand still in the middle of a turn, as its process is paused. What is read
 // after that must not be answered by a lease that was valid before.
-func TestLeaseIsLookedAtAfterEachRead(t *testing.T) {
+func TestLeaseIsCheckedAfterEachRead(t *testing.T) {
 	c := newClient(t)
 	get := []byte(encode("GET key:1"))
 	c.session.Data(get)

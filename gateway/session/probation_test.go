@@ -11,40 +11,40 @@ import (
 // TestExpensiveRequestIsNotRetriedAfterFailover checks that cheap reads that were in flight at a failed node are served
 // by the promoted replica, but expensive ones are not, because they may have caused the failure.
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
-	tr := newTroupe(t, 3, false)
-	tr.change(func(d *topology.Topology) {
+	tc := newTestCluster(t, 3, false)
+	tc.change(func(d *topology.Topology) {
 		d.ReplicationFactor, d.Members[1].InSync[0] = 2, topology.Replica{Member: 3, IncarnationID: 3}
 	})
-	for i := range tr.nodes {
-		tr.follow(i)
+	for i := range tc.nodes {
+		tc.applyTopology(i)
 	}
-	lost, near := keyAt(1, 1), keyAt(0, 1)
-	hmget := words(slices.Concat([]string{"HMGET", lost}, slices.Repeat([]string{""}, 250_000))...)
+	lost, localKey := keyAt(1, 1), keyAt(0, 1)
+	hmget := encodeCommand(slices.Concat([]string{"HMGET", lost}, slices.Repeat([]string{""}, 250_000))...)
 	refused := "-" + string(reply.ErrNotRetried)
 	cases := []struct {
 		name    string
 		request []byte
 		want    []string
 	}{
-		{"cheap read", words("LRANGE", lost, "0", "-1"), []string{"*[]"}},
+		{"cheap read", encodeCommand("LRANGE", lost, "0", "-1"), []string{"*[]"}},
 		{"expensive read", hmget, []string{refused}},
-		{"expensive saga", slices.Concat(words("MULTI"), hmget, words("EXEC")), []string{"+OK", "+QUEUED", refused}},
-		{"cheap saga", words("MGET", lost, near), []string{"*[nil nil]"}},
+		{"expensive saga", slices.Concat(encodeCommand("MULTI"), hmget, encodeCommand("EXEC")), []string{"+OK", "+QUEUED", refused}},
+		{"cheap saga", encodeCommand("MGET", lost, localKey), []string{"*[nil nil]"}},
 	}
 	var clients []*rawClient
 	stopped := make(chan struct{})
-	tr.busy(1, 1, func(func(int)) {
+	tc.withLockedShard(1, 1, func(func(int)) {
 		for i, c := range cases {
-			clients = append(clients, tr.dial(0))
-			before := tr.nodes[1].Server.PeerNet.Served()
+			clients = append(clients, tc.dial(0))
+			before := tc.nodes[1].Server.PeerNet.Served()
 			clients[i].send(c.request)
-			tr.await(c.name, func() bool { return tr.nodes[1].Server.PeerNet.Served() > before })
+			tc.await(c.name, func() bool { return tc.nodes[1].Server.PeerNet.Served() > before })
 		}
-		go func() { defer close(stopped); tr.stop(1) }()
-		tr.await("the end of the peer connection", func() bool { return !tr.nodes[0].Connected(2) })
+		go func() { defer close(stopped); tc.stop(1) }()
+		tc.await("the end of the peer connection", func() bool { return !tc.nodes[0].Connected(2) })
 	})
 	<-stopped
-	tr.change(func(d *topology.Topology) {
+	tc.change(func(d *topology.Topology) {
 		d.Members[1].State, d.Members[1].InSync, d.Members[1].IncarnationID = topology.Down, [topology.MaxReplicationFactor - 1]topology.Replica{}, 4
 		for i := range d.Assignments {
 			if p := &d.Assignments[i]; p.Primary == 2 {
@@ -52,8 +52,8 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 			}
 		}
 	})
-	tr.follow(2)
-	tr.follow(0)
+	tc.applyTopology(2)
+	tc.applyTopology(0)
 	for i, c := range cases {
 		for _, want := range c.want {
 			if got := clients[i].read(); got != want {

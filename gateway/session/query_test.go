@@ -9,19 +9,19 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-func TestQuestions(t *testing.T) {
+func TestQueryEncoding(t *testing.T) {
 	for _, args := range [][]string{nil, {""}, {"a", "", "\x00b\r\n"}, {string(make([]byte, 300))}} {
-		var words [][]byte
+		var encoded [][]byte
 		for _, a := range args {
-			words = append(words, []byte(a))
+			encoded = append(encoded, []byte(a))
 		}
-		b := appendQuery(nil, &command.Info{Number: 300}, words)
+		b := appendQuery(nil, &command.Info{Number: 300}, encoded)
 		id, got, err := parseQuery(b)
-		if err != nil || id != 300 || len(got) != len(words) {
+		if err != nil || id != 300 || len(got) != len(encoded) {
 			t.Fatalf("%q: %d %q %v", args, id, got, err)
 		}
 		for i := range got {
-			if !bytes.Equal(got[i], words[i]) {
+			if !bytes.Equal(got[i], encoded[i]) {
 				t.Errorf("word %d of %q: %q", i, args, got[i])
 			}
 		}
@@ -33,7 +33,7 @@ func TestQuestions(t *testing.T) {
 	}
 }
 
-func FuzzParseQuestion(f *testing.F) {
+func FuzzParseQuery(f *testing.F) {
 	f.Add([]byte{3, 1, 'a', 0})
 	f.Add([]byte{0x80})
 	f.Add([]byte{0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
@@ -50,8 +50,8 @@ func FuzzParseQuestion(f *testing.F) {
 }
 
 // What nodes answer counts once, until it is enough.
-func TestGathering(t *testing.T) {
-	said := func(n int64) []byte {
+func TestPendingQueryCompletesOnce(t *testing.T) {
+	intReply := func(n int64) []byte {
 		w := reply.Writer{}
 		w.Int(n)
 		return w.Buf
@@ -74,7 +74,7 @@ func TestGathering(t *testing.T) {
 			if (called > 0) != (i >= c.after) {
 				t.Errorf("%s: called %d times after %d answers", c.name, called, i)
 			}
-			g.addReply(i, said(n), n >= 0)
+			g.addReply(i, intReply(n), n >= 0)
 		}
 		g.finish() // the timer
 		if called != 1 || got.Sum() != c.sum {

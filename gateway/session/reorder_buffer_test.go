@@ -13,20 +13,20 @@ import (
 )
 
 // line is a client's connection as its pipe sees it: what was sent, and what is away.
-type line struct {
+type fakeConn struct {
 	reorderBuffer
 	out, want []byte
-	away      []uint64 // tickets
-	answers   map[uint64][]byte
+	inFlight  []uint64 // tickets
+	replies   map[uint64][]byte
 	n         int
 }
 
-func newLine(memory *reorderPools) *line {
-	return &line{reorderBuffer: reorderBuffer{pools: memory}, answers: map[uint64][]byte{}}
+func newFakeConn(memory *reorderPools) *fakeConn {
+	return &fakeConn{reorderBuffer: reorderBuffer{pools: memory}, replies: map[uint64][]byte{}}
 }
 
 // answer makes the reply to the next command, which takes its place in what is wanted.
-func (l *line) answer(padding int) []byte {
+func (l *fakeConn) nextReply(padding int) []byte {
 	l.n++
 	reply := fmt.Appendf(nil, "+%d%s\r\n", l.n, strings.Repeat(".", padding))
 	l.want = append(l.want, reply...)
@@ -34,16 +34,16 @@ func (l *line) answer(padding int) []byte {
 }
 
 // leave is a command that goes away.
-func (l *line) leave(padding int) {
+func (l *fakeConn) forward(padding int) {
 	ticket := l.push(&command.Info{})
 	l.markImmediate()
-	l.away = append(l.away, ticket)
-	l.answers[ticket] = l.answer(padding)
+	l.inFlight = append(l.inFlight, ticket)
+	l.replies[ticket] = l.nextReply(padding)
 }
 
 // run is a command that is carried out at once.
-func (l *line) run(padding int) {
-	reply := l.answer(padding)
+func (l *fakeConn) run(padding int) {
+	reply := l.nextReply(padding)
 	if l.reorderBuffer.len() == 0 {
 		l.out = append(l.out, reply...)
 	} else {
@@ -53,36 +53,36 @@ func (l *line) run(padding int) {
 }
 
 // arrive is the reply to the i-th command that is away.
-func (l *line) arrive(i int) bool {
-	ticket := l.away[i]
-	l.away = append(l.away[:i], l.away[i+1:]...)
-	return l.complete(ticket, l.answers[ticket])
+func (l *fakeConn) arrive(i int) bool {
+	ticket := l.inFlight[i]
+	l.inFlight = append(l.inFlight[:i], l.inFlight[i+1:]...)
+	return l.complete(ticket, l.replies[ticket])
 }
 
-func (l *line) emit() {
+func (l *fakeConn) emit() {
 	l.out = append(l.out, l.ready...)
 	l.reorderBuffer.emitted()
 }
 
 // Clients see replies in the order of their commands, whatever the order in which they
 // come, and nothing of each other's, though their pipes are made of the same memory.
-func TestPipeKeepsTheOrder(t *testing.T) {
+func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		memory := &reorderPools{}
-		lines := []*line{newLine(memory), newLine(memory), newLine(memory)}
+		conns := []*fakeConn{newFakeConn(memory), newFakeConn(memory), newFakeConn(memory)}
 		padding := rapid.SampledFrom([]int{0, 0, 3, 600})
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
-			l := rapid.SampledFrom(lines).Draw(t, "line")
+			l := rapid.SampledFrom(conns).Draw(t, "line")
 			switch step := rapid.IntRange(0, 6).Draw(t, "step"); {
 			case step <= 1:
-				l.leave(padding.Draw(t, "padding"))
+				l.forward(padding.Draw(t, "padding"))
 			case step <= 3:
 				if l.reorderBuffer.len() == 0 {
 					l.emit() // as the connection waits for it
 				}
 				l.run(padding.Draw(t, "padding"))
-			case step <= 5 && len(l.away) > 0:
-				if !l.arrive(rapid.IntRange(0, len(l.away)-1).Draw(t, "which")) {
+			case step <= 5 && len(l.inFlight) > 0:
+				if !l.arrive(rapid.IntRange(0, len(l.inFlight)-1).Draw(t, "which")) {
 					t.Fatal("there is no place for a reply")
 				}
 			case step == 6:
@@ -92,15 +92,15 @@ func TestPipeKeepsTheOrder(t *testing.T) {
 				t.Fatalf("sent %q, ready %q; want %q", l.out, l.ready, l.want)
 			}
 		}
-		for _, l := range lines {
-			for len(l.away) > 0 {
-				l.arrive(rapid.IntRange(0, len(l.away)-1).Draw(t, "which"))
+		for _, l := range conns {
+			for len(l.inFlight) > 0 {
+				l.arrive(rapid.IntRange(0, len(l.inFlight)-1).Draw(t, "which"))
 			}
 			l.emit()
 			if !bytes.Equal(l.out, l.want) {
 				t.Fatalf("sent %q, want %q", l.out, l.want)
 			}
-			l.idle(t)
+			l.checkIdle(t)
 		}
 		for _, list := range memory.lists {
 			if slices.ContainsFunc(list[:cap(list)], func(a pendingReply) bool { return !reflect.ValueOf(a).IsZero() }) {
@@ -111,7 +111,7 @@ func TestPipeKeepsTheOrder(t *testing.T) {
 }
 
 // idle checks that a pipe through which nothing goes keeps nothing.
-func (l *line) idle(t interface{ Errorf(string, ...any) }) {
+func (l *fakeConn) checkIdle(t interface{ Errorf(string, ...any) }) {
 	if l.reorderBuffer.len() != 0 || l.earlyBytes != 0 || l.immediateMoved != 0 || len(l.immediate.Buf) != 0 {
 		t.Errorf("an idle pipe has %d places, %d early and %d taken bytes, %d behind", l.reorderBuffer.len(), l.earlyBytes, l.immediateMoved, len(l.immediate.Buf))
 	}
@@ -121,12 +121,12 @@ func (l *line) idle(t interface{ Errorf(string, ...any) }) {
 }
 
 // Early replies are counted until their turn.
-func TestPipeCountsEarlyReplies(t *testing.T) {
-	l := newLine(&reorderPools{})
+func TestReorderBufferCountsEarlyReplies(t *testing.T) {
+	l := newFakeConn(&reorderPools{})
 	for range 100 {
-		l.leave(10)
+		l.forward(10)
 	}
-	size := len(l.answers[l.away[99]])
+	size := len(l.replies[l.inFlight[99]])
 	for i := 99; i > 49; i-- {
 		l.arrive(i)
 	}
@@ -144,14 +144,14 @@ func TestPipeCountsEarlyReplies(t *testing.T) {
 	}
 }
 
-func TestPipeHasNoPlaceForStrangers(t *testing.T) {
-	l := newLine(&reorderPools{})
+func TestReorderBufferRejectsUnknownTickets(t *testing.T) {
+	l := newFakeConn(&reorderPools{})
 	if l.complete(0, []byte("+x\r\n")) || l.find(0) != nil {
 		t.Error("an empty pipe has a place")
 	}
-	l.leave(0)
-	l.leave(0)
-	first := l.away[0]
+	l.forward(0)
+	l.forward(0)
+	first := l.inFlight[0]
 	l.arrive(0)
 	for _, ticket := range []uint64{first, first + 2, first - 1, 1 << 63} {
 		if l.complete(ticket, []byte("+x\r\n")) || l.find(ticket) != nil {
@@ -167,7 +167,7 @@ func TestPipeHasNoPlaceForStrangers(t *testing.T) {
 
 // Commands go through pipes without an allocation, one at a time or many, whatever the
 // order of their replies.
-func TestPipesAllocateNothing(t *testing.T) {
+func TestReorderBufferDoesNotAllocate(t *testing.T) {
 	memory := &reorderPools{}
 	pipes := []reorderBuffer{{pools: memory}, {pools: memory}}
 	info, reply := &command.Info{}, []byte("$5\r\nvalue\r\n")
@@ -198,7 +198,7 @@ func TestPipesAllocateNothing(t *testing.T) {
 }
 
 // A loop keeps no more for its pipes than it says.
-func TestPipeMemoryIsBounded(t *testing.T) {
+func TestReorderPoolsAreBounded(t *testing.T) {
 	memory := &reorderPools{}
 	for range 3 * maxFreeListItems {
 		memory.putBuffer(make([]byte, 10, maxReusedBufferBytes))

@@ -22,9 +22,9 @@ type lossyProxy struct {
 }
 
 // newProxiedTroupe starts n nodes, each behind a proxy.
-func newProxiedTroupe(t testing.TB, n int) (*troupe, []lossyProxy) {
+func newProxiedCluster(t testing.TB, n int) (*testCluster, []lossyProxy) {
 	proxies := make([]lossyProxy, n)
-	return newTroupeBehind(t, n, false, func(node, port int) int { return proxies[node].listen(t, port) }), proxies
+	return newTestClusterBehind(t, n, false, func(node, port int) int { return proxies[node].listen(t, port) }), proxies
 }
 
 // triggered reports whether b contains the text of a trigger, which it then clears.
@@ -89,11 +89,11 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 func TestOnlyReadsAreResent(t *testing.T) {
 	t.Parallel()
 	for _, replicationFactor := range []int{1, 2} {
-		tr, proxies := newProxiedTroupe(t, 2)
+		tc, proxies := newProxiedCluster(t, 2)
 		proxy := &proxies[1]
-		tr.change(func(d *topology.Topology) { d.ReplicationFactor = replicationFactor })
-		tr.follow(0)
-		key, primary, gateway := keyAt(1, 1), tr.dial(1), tr.dial(0)
+		tc.change(func(d *topology.Topology) { d.ReplicationFactor = replicationFactor })
+		tc.applyTopology(0)
+		key, primary, gateway := keyAt(1, 1), tc.dial(1), tc.dial(0)
 		const script = "redis.call('INCR', KEYS[1]) return 'lost response'"
 		sha := strings.TrimPrefix(primary.do("SCRIPT", "LOAD", script), "$")
 
@@ -101,7 +101,7 @@ func TestOnlyReadsAreResent(t *testing.T) {
 		// again if the command did not travel whole, which happens when the primary's shard is busy.
 		withLostResponse := func(args ...string) (got string) {
 			marker := "lost response"
-			tr.await("a lost response", func() bool {
+			tc.await("a lost response", func() bool {
 				primary.do("SET", key, "0")
 				if gateway.do("GET", key) != "$0" {
 					return false

@@ -28,14 +28,14 @@ type tripwire struct{}
 func (tripwire) Expired(*keyspace.Key) { panic("stumbled") }
 
 // trip makes a key of a node panic whoever looks at it, once.
-func (tr *troupe) trip(i int, key string) {
-	tr.t.Helper()
-	index := tr.nodes[i].Node.Env.ShardOf([]byte(key))
-	tr.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
+func (tc *testCluster) trip(i int, key string) {
+	tc.t.Helper()
+	index := tc.nodes[i].Node.Env.ShardOf([]byte(key))
+	tc.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
 		e.KS.ActiveExpiryOff, e.KS.Events = true, tripwire{}
 	}))
-	tr.settle(i, index)
-	tr.dial(i).expect("SET "+key+" x PX 1", "+OK")
+	tc.settle(i, index)
+	tc.dial(i).expect("SET "+key+" x PX 1", "+OK")
 	time.Sleep(5 * time.Millisecond)
 }
 
@@ -43,12 +43,12 @@ func (tr *troupe) trip(i int, key string) {
 // another.
 func TestPanicOfPostedCommand(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 2, portable)
+		tc := newTestCluster(t, 2, portable)
 		for _, at := range []int{0, 1} {
-			c, bad, good := tr.dial(0), keyAt(at, 1), keyAt(at, 2)
-			tr.trip(at, bad)
-			tr.busy(at, at, func(waiting func(int)) {
-				c.send(slices.Concat(words("GET", bad), words("SET", good, "1"), words("GET", good), words("PING")))
+			c, bad, good := tc.dial(0), keyAt(at, 1), keyAt(at, 2)
+			tc.trip(at, bad)
+			tc.withLockedShard(at, at, func(waiting func(int)) {
+				c.send(slices.Concat(encodeCommand("GET", bad), encodeCommand("SET", good, "1"), encodeCommand("GET", good), encodeCommand("PING")))
 				waiting(1)
 			})
 			for _, want := range []string{internal, "+OK", "$1", "+PONG"} {
@@ -61,15 +61,15 @@ func TestPanicOfPostedCommand(t *testing.T) {
 }
 
 // stumblingSaga is a command on keys, whose program panics.
-func stumblingSaga(t *testing.T) {
-	row := command.Spec{
+func registerPanickingSaga(t *testing.T) {
+	spec := command.Spec{
 		Name: "stumble", Group: command.GroupGeneric, Arity: -2, Keys: []command.KeySpec{
 			{Access: command.RO, Begin: command.Begin{Index: 1}, Find: command.Find{Last: -1, Step: 1}},
 		}, Route: command.RouteSaga,
 	}
 	before := commands.Programs
 	t.Cleanup(func() { commands.Programs = before })
-	commands.Programs = append(slices.Clone(before), saga.Command{Spec: &row, Run: func(t *saga.Tx) {
+	commands.Programs = append(slices.Clone(before), saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.Out.Array(7)
 		panic("stumbled")
 	}})
@@ -77,15 +77,15 @@ func stumblingSaga(t *testing.T) {
 
 // Where a command panics whose turn comes before replies of others are back, every
 // command has its own reply all the same.
-func TestPanicWhileRepliesAreAway(t *testing.T) {
-	stumblingSaga(t)
+func TestPanicWithRepliesPending(t *testing.T) {
+	registerPanickingSaga(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 2, portable)
-		c, far, near := tr.dial(0), keyAt(1, 1), keyAt(0, 1)
-		tr.busy(1, 1, func(waiting func(int)) {
+		tc := newTestCluster(t, 2, portable)
+		c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
+		tc.withLockedShard(1, 1, func(waiting func(int)) {
 			c.send(slices.Concat(
-				words("SET", far, "1"), words("SET", near, "2"), words("STUMBLE", keyAt(2, 1)), words("GET", near),
-				words("STUMBLE", keyAt(0, 5), keyAt(2, 1)), words("GET", far), words("PING"),
+				encodeCommand("SET", remoteKey, "1"), encodeCommand("SET", localKey, "2"), encodeCommand("STUMBLE", keyAt(2, 1)), encodeCommand("GET", localKey),
+				encodeCommand("STUMBLE", keyAt(0, 5), keyAt(2, 1)), encodeCommand("GET", remoteKey), encodeCommand("PING"),
 			))
 			waiting(1)
 			time.Sleep(10 * time.Millisecond)
@@ -95,37 +95,37 @@ func TestPanicWhileRepliesAreAway(t *testing.T) {
 				t.Errorf("reply %d is %q, want %q", i, got, want)
 			}
 		}
-		c.expect("STUMBLE "+near, undone, "GET "+near, "$2")
+		c.expect("STUMBLE "+localKey, undone, "GET "+localKey, "$2")
 	})
 }
 
 // lost are sagas that cannot be driven.
-type lost struct{ session.Sagas }
+type panickingSagas struct{ session.Sagas }
 
-func (lost) Drive(coordinator.Driver, uint64, *saga.Call, func(func())) { panic("stumbled") }
-func (lost) NewBatcher() *coordinator.Batcher                           { panic("stumbled") }
+func (panickingSagas) Drive(coordinator.Driver, uint64, *saga.Call, func(func())) { panic("stumbled") }
+func (panickingSagas) NewBatcher() *coordinator.Batcher                           { panic("stumbled") }
 
 // Where it is not known whether a command that has panicked will be answered, the
 // connection ends, and with no reply in another's place.
-func TestPanicOnTheWayOut(t *testing.T) {
+func TestPanicAfterDispatchClosesConnection(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		tr := newTroupe(t, 2, portable)
-		srv := tr.nodes[0].Server
-		srv.Sagas = lost{srv.Sagas}
+		tc := newTestCluster(t, 2, portable)
+		srv := tc.nodes[0].Server
+		srv.Sagas = panickingSagas{srv.Sagas}
 		srv.Clients() // takes the lock under which clients come, so that theirs are the new ones
 		for _, busy := range []bool{true, false} {
-			c, far, near := tr.dial(0), keyAt(1, 1), keyAt(0, 1)
-			in := slices.Concat(words("GET", near), words("MGET", keyAt(3, 1), keyAt(2, 1)), words("PING"))
+			c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
+			in := slices.Concat(encodeCommand("GET", localKey), encodeCommand("MGET", keyAt(3, 1), keyAt(2, 1)), encodeCommand("PING"))
 			if busy {
-				in = append(words("SET", far, "1"), in...)
+				in = append(encodeCommand("SET", remoteKey, "1"), in...)
 			}
-			tr.busy(1, 1, func(waiting func(int)) {
+			tc.withLockedShard(1, 1, func(waiting func(int)) {
 				c.send(in)
 				if b, err := io.ReadAll(c.in); len(b) > 0 && string(b) != "$-1\r\n" {
 					t.Errorf("then %q, %v", b, err)
 				}
 			})
 		}
-		tr.dial(0).expect("PING", "+PONG")
+		tc.dial(0).expect("PING", "+PONG")
 	})
 }

@@ -10,8 +10,8 @@ import (
 // Clients pipeline WATCH, so after a WATCH that has failed the next EXEC must fail too.
 func TestFailedWatchFailsExec(t *testing.T) {
 	t.Parallel()
-	tr := newTroupe(t, 2, false)
-	local, remote, c := keyAt(0, 1), keyAt(1, 1), tr.dial(0)
+	tc := newTestCluster(t, 2, false)
+	local, remote, c := keyAt(0, 1), keyAt(1, 1), tc.dial(0)
 	expectPrefix := func(want string, args ...string) {
 		t.Helper()
 		if got := c.do(args...); !strings.HasPrefix(got, want) {
@@ -23,7 +23,7 @@ func TestFailedWatchFailsExec(t *testing.T) {
 		c.expect("MULTI", "+OK", "SET "+local+" x", "+QUEUED")
 		expectPrefix(want, "EXEC")
 	}
-	tr.setState(1, topology.Down, 0)
+	tc.setState(1, topology.Down, 0)
 
 	expectPrefix("-CLUSTERDOWN", "WATCH", local, remote)
 	c.expect("WATCH "+local, "+OK")
@@ -36,7 +36,7 @@ func TestFailedWatchFailsExec(t *testing.T) {
 	expectExec("*[+OK]")
 
 	// WATCH can also be refused before it runs.
-	server := tr.nodes[0].Server
+	server := tc.nodes[0].Server
 	server.SetLoading("a test")
 	expectPrefix("-LOADING", "WATCH", local)
 	if err := server.FinishLoading(func() error { return nil }); err != nil {
@@ -52,11 +52,11 @@ func TestFailedWatchFailsExec(t *testing.T) {
 // A command that needs every node fails if one does not respond, instead of answering for the others alone.
 func TestClusterWideCommandsReportAnUnreachableNode(t *testing.T) {
 	t.Parallel()
-	tr, proxies := newProxiedTroupe(t, 2)
-	c := tr.dial(0)
-	remoteClient := strings.TrimPrefix(tr.dial(1).do("CLIENT", "ID"), ":")
+	tc, proxies := newProxiedCluster(t, 2)
+	c := tc.dial(0)
+	remoteClient := strings.TrimPrefix(tc.dial(1).do("CLIENT", "ID"), ":")
 	proxies[1].partitioned.Store(true)
-	tr.nodes[0].Server.PeerNet.Suspect(2, true)
+	tc.nodes[0].Server.PeerNet.Suspect(2, true)
 	for _, command := range []string{
 		"KEYS *", "SCAN 0 COUNT 1000", "DBSIZE", "RANDOMKEY", "FLUSHALL", "FLUSHDB", "SWAPDB 0 1",
 		"SCRIPT FLUSH", "SCRIPT KILL", "SCRIPT EXISTS " + strings.Repeat("0", 40), "FUNCTION STATS",

@@ -10,12 +10,12 @@ import (
 )
 
 // overhearing notes what the server says at the end of each turn.
-type overhearing struct {
+type yieldRecorder struct {
 	*session.Server
 	mayYield atomic.Bool
 }
 
-func (o *overhearing) EndIteration(w any) bool {
+func (o *yieldRecorder) EndIteration(w any) bool {
 	now := o.Server.EndIteration(w)
 	o.mayYield.Store(now)
 	return now
@@ -26,7 +26,7 @@ func (o *overhearing) EndIteration(w any) bool {
 func TestMayYield(t *testing.T) {
 	srv := newClient(t).server
 	srv.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 10, MaxBulk: 1 << 20, MaxQuery: 1 << 20})
-	o := &overhearing{Server: srv}
+	o := &yieldRecorder{Server: srv}
 	driver, err := eventloop.New(eventloop.Options{Loops: 1}, o, func() int { return 0 })
 	if err != nil {
 		t.Fatal(err)
@@ -40,29 +40,29 @@ func TestMayYield(t *testing.T) {
 	if err := driver.Serve(l, srv.Ports.Plain.Open); err != nil {
 		t.Fatal(err)
 	}
-	tr := &troupe{t: t}
+	tc := &testCluster{t: t}
 	h := srv.Env.Shards[srv.Env.ShardOf([]byte("k"))]
 	for _, leaves := range []bool{false, true} {
 		c, err := net.DialTCP("tcp", nil, at)
 		if err != nil {
 			t.Fatal(err)
 		}
-		tr.await("the shard", h.Mailbox.TryLock)
+		tc.await("the shard", h.Mailbox.TryLock)
 		if _, err := c.Write([]byte(encode("SET k v"))); err != nil {
 			t.Fatal(err)
 		}
-		tr.await("a loop whose client waits", func() bool { return h.Mailbox.UserMessageCount() > 0 && !o.mayYield.Load() })
+		tc.await("a loop whose client waits", func() bool { return h.Mailbox.UserMessageCount() > 0 && !o.mayYield.Load() })
 		if leaves {
 			if err := c.SetLinger(0); err != nil { // it resets: one that only ends its input has its answer first
 				t.Fatal(err)
 			}
 			c.Close()
-			tr.await("a loop whose client has gone", o.mayYield.Load)
+			tc.await("a loop whose client has gone", o.mayYield.Load)
 			h.Mailbox.Unlock()
 			continue
 		}
 		h.Mailbox.Unlock()
-		tr.await("a loop whose client has its answer", o.mayYield.Load)
+		tc.await("a loop whose client has its answer", o.mayYield.Load)
 		c.Close()
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestSizesOfExtents(t *testing.T) {
+func TestExtentSizeClasses(t *testing.T) {
 	last := 0
 	for n := 1; n < 1<<30; n += 1 + n/97 {
 		number, bytes := extentClassOf(n)
@@ -24,28 +24,28 @@ func TestSizesOfExtents(t *testing.T) {
 func TestExtentsDoNotOverlap(t *testing.T) {
 	p := extentPool{}
 	r := rand.New(rand.NewPCG(1, 2))
-	type taken struct {
-		room []byte
+	type allocation struct {
+		buf  []byte
 		mark byte
 	}
-	var held []taken
+	var held []allocation
 	idle := 0
 	for step := range 5000 {
 		switch {
 		case len(held) < 50 || len(held) < 300 && r.IntN(2) == 0:
-			room := p.get(MinExtentSize + r.IntN(1<<r.IntN(22)))
+			buf := p.get(MinExtentSize + r.IntN(1<<r.IntN(22)))
 			mark := byte(step)
-			room[0], room[len(room)-1] = mark, mark
-			held = append(held, taken{room, mark})
+			buf[0], buf[len(buf)-1] = mark, mark
+			held = append(held, allocation{buf, mark})
 		default:
 			i := r.IntN(len(held))
 			h := held[i]
-			if h.room[0] != h.mark || h.room[len(h.room)-1] != h.mark {
+			if h.buf[0] != h.mark || h.buf[len(h.buf)-1] != h.mark {
 				t.Fatal("somebody else has written to the room")
 			}
 			held[i] = held[len(held)-1]
 			held = held[:len(held)-1]
-			p.put(h.room)
+			p.put(h.buf)
 		}
 		if idle = max(idle, p.idle); p.idle > maxIdleExtents || p.idle < 0 {
 			t.Fatalf("%d bytes idle", p.idle)
@@ -55,7 +55,7 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 		}
 	}
 	for _, h := range held {
-		p.put(h.room)
+		p.put(h.buf)
 	}
 	for range 64 {
 		p.reclaim()
@@ -105,13 +105,13 @@ func TestOfferedValue(t *testing.T) {
 }
 
 // Several values may be parts of one extent, in one arena or in several.
-func TestPartsOfAnExtent(t *testing.T) {
+func TestValuesShareAnExtent(t *testing.T) {
 	e := NewExtent(4 * MinExtentSize)
-	room := e.Bytes()
-	for i := range room {
-		room[i] = byte(i / MinExtentSize)
+	buf := e.Bytes()
+	for i := range buf {
+		buf[i] = byte(i / MinExtentSize)
 	}
-	first, second := e.Offer(room[10:MinExtentSize+10]), e.Offer(room[2*MinExtentSize:3*MinExtentSize])
+	first, second := e.Offer(buf[10:MinExtentSize+10]), e.Offer(buf[2*MinExtentSize:3*MinExtentSize])
 	a, b := NewArena(), NewArena()
 	want := string(first)
 	r1, r2, r3 := a.AllocVal(0, []byte("1"), first, 0), a.AllocVal(0, []byte("2"), second, 5), b.AllocVal(0, []byte("3"), first, 0)

@@ -7,7 +7,7 @@ import (
 )
 
 // census checks that every list holds what it says, and counts.
-func (p *pagePool) census(t *testing.T) (lent, sparse, idle int) {
+func (p *pagePool) checkLists(t *testing.T) (inUse, sparse, idle int) {
 	t.Helper()
 	for rank, list := range p.byRank {
 		for i, b := range list {
@@ -15,7 +15,7 @@ func (p *pagePool) census(t *testing.T) (lent, sparse, idle int) {
 			if b.rank() != rank || b.listIndex != i {
 				t.Fatalf("a block of rank %d is number %d of list %d and says %d", b.rank(), i, rank, b.listIndex)
 			}
-			lent += n
+			inUse += n
 			if b.sparse {
 				sparse++
 			}
@@ -30,15 +30,15 @@ func (p *pagePool) census(t *testing.T) (lent, sparse, idle int) {
 	if idle != p.idle || idle > maxIdleBlocks {
 		t.Fatalf("%d blocks are idle, %d counted, at most %d allowed", idle, p.idle, maxIdleBlocks)
 	}
-	return lent, sparse, idle
+	return inUse, sparse, idle
 }
 
-func TestPoolLendsEachPageOnce(t *testing.T) {
+func TestPoolNeverAllocatesPageTwice(t *testing.T) {
 	p := pagePool{byAddr: map[uintptr]*block{}}
 	r := rand.New(rand.NewPCG(1, 2))
 	var held []unsafe.Pointer
 	out := map[unsafe.Pointer]bool{}
-	give := func(i int) {
+	free := func(i int) {
 		page := held[i]
 		held[i] = held[len(held)-1]
 		held = held[:len(held)-1]
@@ -55,33 +55,33 @@ func TestPoolLendsEachPageOnce(t *testing.T) {
 			*(*uint64)(page) = uint64(step)
 			held = append(held, page)
 		} else {
-			give(r.IntN(len(held)))
+			free(r.IntN(len(held)))
 		}
 		if step%500 == 0 {
 			p.reclaim()
-			if lent, _, _ := p.census(t); lent != len(held) {
-				t.Fatalf("%d pages are lent, %d are held", lent, len(held))
+			if inUse, _, _ := p.checkLists(t); inUse != len(held) {
+				t.Fatalf("%d pages are lent, %d are held", inUse, len(held))
 			}
 		}
 	}
 	for len(held) > 0 {
-		give(r.IntN(len(held)))
+		free(r.IntN(len(held)))
 	}
-	if lent, sparse, idle := p.census(t); lent != 0 || sparse != 0 || idle == 0 {
-		t.Fatalf("at the end %d pages are lent, %d blocks sparse, %d idle", lent, sparse, idle)
+	if inUse, sparse, idle := p.checkLists(t); inUse != 0 || sparse != 0 || idle == 0 {
+		t.Fatalf("at the end %d pages are lent, %d blocks sparse, %d idle", inUse, sparse, idle)
 	}
 }
 
 // Few pages that are left of a block must not hold the memory of all.
 func TestPoolMakesBlocksSparseAndDenseAgain(t *testing.T) {
 	p := pagePool{byAddr: map[uintptr]*block{}}
-	take := func(n int) (held []unsafe.Pointer) {
+	alloc := func(n int) (held []unsafe.Pointer) {
 		for range n {
 			held = append(held, p.get())
 		}
 		return held
 	}
-	first, second := take(blockPages), take(blockPages)
+	first, second := alloc(blockPages), alloc(blockPages)
 	for i := 1; i < blockPages; i++ {
 		p.put(first[i])
 		if i > 1 {
@@ -89,17 +89,17 @@ func TestPoolMakesBlocksSparseAndDenseAgain(t *testing.T) {
 		}
 	}
 	p.reclaim()
-	if _, sparse, _ := p.census(t); sparse != 1 || !p.byAddr[uintptr(first[0])/blockBytes].sparse {
+	if _, sparse, _ := p.checkLists(t); sparse != 1 || !p.byAddr[uintptr(first[0])/blockBytes].sparse {
 		t.Fatalf("%d blocks are sparse, want the one of which less is lent, and not the one to take from", sparse)
 	}
-	take(2*blockPages - 3)
-	if lent, sparse, _ := p.census(t); lent != 2*blockPages || sparse != 0 || len(p.byRank[fullRank]) != 2 {
-		t.Fatalf("%d pages are lent, %d blocks sparse; want two full blocks", lent, sparse)
+	alloc(2*blockPages - 3)
+	if inUse, sparse, _ := p.checkLists(t); inUse != 2*blockPages || sparse != 0 || len(p.byRank[fullRank]) != 2 {
+		t.Fatalf("%d pages are lent, %d blocks sparse; want two full blocks", inUse, sparse)
 	}
 }
 
 // An empty block that has kept its memory is taken before one that has none.
-func TestPoolTakesKeptMemoryFirst(t *testing.T) {
+func TestPoolPrefersResidentBlocks(t *testing.T) {
 	p := pagePool{byAddr: map[uintptr]*block{}}
 	var held []unsafe.Pointer
 	for range blockPages * (maxIdleBlocks + 2) {
@@ -108,35 +108,35 @@ func TestPoolTakesKeptMemoryFirst(t *testing.T) {
 	for _, page := range held { // the first blocks keep theirs, the last ones do not
 		p.put(page)
 	}
-	if _, _, idle := p.census(t); idle != maxIdleBlocks {
+	if _, _, idle := p.checkLists(t); idle != maxIdleBlocks {
 		t.Fatalf("%d blocks keep their memory, want %d", idle, maxIdleBlocks)
 	}
 	for range blockPages * maxIdleBlocks {
 		p.get()
 	}
-	if _, _, idle := p.census(t); idle != 0 {
+	if _, _, idle := p.checkLists(t); idle != 0 {
 		t.Fatalf("%d blocks with memory were left aside for such without", idle)
 	}
 }
 
-func TestPartsLendsEachOnce(t *testing.T) {
+func TestSubpagesDoNotOverlap(t *testing.T) {
 	pages := pagePool{byAddr: map[uintptr]*block{}}
 	p := subpagePool{pages: &pages, byAddr: map[uintptr]*splitPage{}}
 	r := rand.New(rand.NewPCG(1, 2))
-	type part struct {
+	type subpage struct {
 		at   unsafe.Pointer
 		size uint8
 	}
-	var held []part
+	var held []subpage
 	out := map[uintptr]bool{} // by address / leastPart
-	each := func(q part, f func(at uintptr)) {
+	each := func(q subpage, f func(at uintptr)) {
 		for i := range uintptr(sizeBytes(q.size) / minSubpageBytes) {
 			f(uintptr(q.at)/minSubpageBytes + i)
 		}
 	}
 	for step := range 40_000 {
 		if want := 500 * (1 + step/5000%2); step < 39_000 && (len(held) == 0 || r.IntN(2*want) > len(held)) {
-			q := part{size: uint8(r.IntN(fullSize + 1))}
+			q := subpage{size: uint8(r.IntN(fullSize + 1))}
 			q.at = p.get(q.size)
 			each(q, func(at uintptr) {
 				if out[at] {
@@ -157,8 +157,8 @@ func TestPartsLendsEachOnce(t *testing.T) {
 	for _, q := range held {
 		p.put(q.at, q.size)
 	}
-	if lent, _, _ := pages.census(t); lent != 0 || len(p.byAddr) != 0 {
-		t.Fatalf("at the end %d pages are lent, %d in parts", lent, len(p.byAddr))
+	if inUse, _, _ := pages.checkLists(t); inUse != 0 || len(p.byAddr) != 0 {
+		t.Fatalf("at the end %d pages are lent, %d in parts", inUse, len(p.byAddr))
 	}
 	for size := range p.sizes {
 		if p.sizes[size].nonEmpty != 0 {
@@ -168,7 +168,7 @@ func TestPartsLendsEachOnce(t *testing.T) {
 }
 
 // Parts are taken from the pages of which most is lent, so that the others get empty.
-func TestPartsEmptyPages(t *testing.T) {
+func TestSubpagePoolPrefersFullestPage(t *testing.T) {
 	pages := pagePool{byAddr: map[uintptr]*block{}}
 	p := subpagePool{pages: &pages, byAddr: map[uintptr]*splitPage{}}
 	const size, each = 2, pageBytes / minSubpageBytes / 4

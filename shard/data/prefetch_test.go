@@ -42,28 +42,28 @@ func TestLikelyRecord(t *testing.T) {
 
 // TestPrefetchOfAnything: no state of a table is one in which fetching ahead fails, or
 // changes what is found.
-func TestPrefetchOfAnything(t *testing.T) {
+func TestPrefetchInAnyTableState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := NewArena()
 		defer a.Close()
 		var table Table
-		here := map[string]Ref{}
+		model := map[string]Ref{}
 		for range rapid.IntRange(1, 300).Draw(t, "steps") {
 			key := fmt.Sprint(rapid.IntRange(0, 60).Draw(t, "key"))
 			h := narrowHash([]byte(key))
 			table.PrefetchGroup(h)
 			table.PrefetchRecord(a, h)
-			if r := table.Find(a, h, []byte(key)); r != here[key] {
-				t.Fatalf("%s: found %d, want %d", key, r, here[key])
+			if r := table.Find(a, h, []byte(key)); r != model[key] {
+				t.Fatalf("%s: found %d, want %d", key, r, model[key])
 			}
-			if r := here[key]; r != 0 {
+			if r := model[key]; r != 0 {
 				table.Remove(a, narrowHash, h, r)
 				a.Free(r)
-				delete(here, key)
+				delete(model, key)
 				continue
 			}
-			here[key] = a.Alloc(0, []byte(key), rapid.SampledFrom([]int{0, 9, 2 * maxBlock}).Draw(t, "size"), 0)
-			table.Insert(a, narrowHash, h, here[key])
+			model[key] = a.Alloc(0, []byte(key), rapid.SampledFrom([]int{0, 9, 2 * maxBlock}).Draw(t, "size"), 0)
+			table.Insert(a, narrowHash, h, model[key])
 		}
 	})
 }

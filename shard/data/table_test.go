@@ -70,7 +70,7 @@ func TestTableScanGuarantee(t *testing.T) {
 	t.Run("ScanPage", func(t *testing.T) { scanGuarantee(t, (*Table).ScanPage, 10) })
 }
 
-func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, func(Ref)) (uint64, bool), most int) {
+func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, func(Ref)) (uint64, bool), limit int) {
 	a := NewArena()
 	defer a.Close()
 	var table Table
@@ -99,7 +99,7 @@ func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, 
 				stable[key] = true
 			}
 		})
-		if visited > most {
+		if visited > limit {
 			t.Fatalf("a call for 10 met %d", visited)
 		}
 		calls++
@@ -121,7 +121,7 @@ func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, 
 	}
 }
 
-func TestTableShrinksToNothing(t *testing.T) {
+func TestTableShrinksToEmpty(t *testing.T) {
 	a := NewArena()
 	defer a.Close()
 	var table Table
@@ -211,11 +211,11 @@ func BenchmarkTableFind(b *testing.B) {
 
 // An arena that keeps its pages does not go to the pool for each record that is its only
 // one, and has one page of each class at most when it is empty.
-func TestArenaKeeps(t *testing.T) {
-	for _, keeps := range []bool{false, true} {
+func TestArenaRetainPages(t *testing.T) {
+	for _, retain := range []bool{false, true} {
 		a := NewArena()
 		defer a.Close()
-		a.RetainPages = keeps
+		a.RetainPages = retain
 		var refs []Ref
 		for range 3 * pageBytes / 64 {
 			refs = append(refs, a.Alloc(0, []byte("key"), 64, 0))
@@ -223,12 +223,12 @@ func TestArenaKeeps(t *testing.T) {
 		for _, r := range refs {
 			a.Free(r)
 		}
-		if kept := a.Resident() == pageBytes; kept != keeps || a.Used() != 0 {
-			t.Errorf("keeps %v: %d bytes are resident, %d used", keeps, a.Resident(), a.Used())
+		if kept := a.Resident() == pageBytes; kept != retain || a.Used() != 0 {
+			t.Errorf("keeps %v: %d bytes are resident, %d used", retain, a.Resident(), a.Used())
 		}
 		a.Free(a.Alloc(0, []byte("key"), 64, 0))
-		if kept := a.Resident() == pageBytes; kept != keeps {
-			t.Errorf("keeps %v: %d bytes are resident", keeps, a.Resident())
+		if kept := a.Resident() == pageBytes; kept != retain {
+			t.Errorf("keeps %v: %d bytes are resident", retain, a.Resident())
 		}
 	}
 }
@@ -242,7 +242,7 @@ func TestArenaTrim(t *testing.T) {
 	r := a.Alloc(0, []byte("grows"), 8, 0)
 	for n := 8; n < 4000; n += 8 {
 		r = a.Resize(r, n)
-		if most := sizeBytes(minPageSize[0]) + 2*8<<10; a.Resident() > most {
+		if limit := sizeBytes(minPageSize[0]) + 2*8<<10; a.Resident() > limit {
 			t.Fatalf("%d bytes are resident with a value of %d", a.Resident(), n)
 		}
 	}
@@ -256,7 +256,7 @@ func TestArenaTrim(t *testing.T) {
 
 // What an arena takes follows what it holds: a quarter more for each size class at most, and
 // a small page for one that has hardly any.
-func TestArenaFollowsWhatItHolds(t *testing.T) {
+func TestArenaResidentTracksUsage(t *testing.T) {
 	for _, n := range []int{1, 10, 100, 1000, 10_000} {
 		a := NewArena()
 		defer a.Close()
@@ -264,22 +264,22 @@ func TestArenaFollowsWhatItHolds(t *testing.T) {
 		for range n {
 			a.Alloc(0, []byte("key"), rnd.IntN(4000), 0)
 		}
-		least := int64(0)
+		baseline := int64(0)
 		for class, units := range a.classPageUnits {
 			if units > 0 {
-				least += sizeBytes(minPageSize[class])
+				baseline += sizeBytes(minPageSize[class])
 			}
 		}
-		if most := a.Used()*3/2 + least; a.Resident() > most {
-			t.Errorf("%d records of %d bytes take %d, want %d at most", n, a.Used(), a.Resident(), most)
+		if limit := a.Used()*3/2 + baseline; a.Resident() > limit {
+			t.Errorf("%d records of %d bytes take %d, want %d at most", n, a.Used(), a.Resident(), limit)
 		}
 	}
 }
 
 // BenchmarkArenaChurn replaces records of arenas that hold little by others of another size.
 func BenchmarkArenaChurn(b *testing.B) {
-	for _, most := range []int{200, 4000} {
-		b.Run(fmt.Sprint(most), func(b *testing.B) {
+	for _, maxLen := range []int{200, 4000} {
+		b.Run(fmt.Sprint(maxLen), func(b *testing.B) {
 			const arenas, keys = 256, 40
 			all, refs := make([]*Arena, arenas), make([]Ref, arenas*keys)
 			for i := range all {
@@ -288,11 +288,11 @@ func BenchmarkArenaChurn(b *testing.B) {
 			}
 			rnd := rand.New(rand.NewPCG(1, 2))
 			for i := range refs {
-				refs[i] = all[i/keys].Alloc(0, []byte("key"), rnd.IntN(most), 0)
+				refs[i] = all[i/keys].Alloc(0, []byte("key"), rnd.IntN(maxLen), 0)
 			}
 			for b.Loop() {
 				i := rnd.IntN(len(refs))
-				refs[i] = all[i/keys].Resize(refs[i], rnd.IntN(most))
+				refs[i] = all[i/keys].Resize(refs[i], rnd.IntN(maxLen))
 			}
 		})
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAppendIsAppend(t *testing.T) {
+func TestAppendMatchesBuiltin(t *testing.T) {
 	all := make([]byte, 7*chunkSize)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(all) // never fails
 	for _, first := range []int{0, 1, chunkSize - 1, chunkSize, 3*chunkSize + 1} {

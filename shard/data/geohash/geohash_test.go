@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func points(t *rapid.T, name string) Point {
+func drawPoint(t *rapid.T, name string) Point {
 	return Point{
 		Lon: rapid.Float64Range(-MaxLongitude, MaxLongitude).Draw(t, name+" longitude"),
 		Lat: rapid.Float64Range(-MaxLatitude, MaxLatitude).Draw(t, name+" latitude"),
@@ -15,9 +15,9 @@ func points(t *rapid.T, name string) Point {
 }
 
 // TestDecodeIsNear: a place and the one that its score names are in one cell, which is less than a metre wide.
-func TestDecodeIsNear(t *testing.T) {
+func TestRoundTripPrecision(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		p := points(rt, "place")
+		p := drawPoint(rt, "place")
 		q := Decode(Encode(p))
 		if d := Distance(p, q); d > 1 {
 			rt.Fatalf("%v became %v, %g m away", p, q, d)
@@ -61,7 +61,7 @@ func TestRangesCover(t *testing.T) {
 // TestExactDistance: the exact distance is the other but for the last digits.
 func TestExactDistance(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		a, b := points(rt, "a"), points(rt, "b")
+		a, b := drawPoint(rt, "a"), drawPoint(rt, "b")
 		if d, exact := Distance(a, b), ExactDistance(a, b); math.Abs(d-exact) > 1e-6+1e-9*d {
 			rt.Fatalf("from %v to %v: %.17g, exactly %.17g", a, b, d, exact)
 		}
@@ -69,7 +69,7 @@ func TestExactDistance(t *testing.T) {
 }
 
 // TestForged: sorted sets may have any scores, and searches any lengths.
-func TestForged(t *testing.T) {
+func TestExtremeInputs(t *testing.T) {
 	odd := []float64{math.Inf(1), math.Inf(-1), -1, 0, 1e300, 5e-324, 1 << 52, math.MaxFloat64}
 	for _, a := range odd {
 		p := Decode(a)

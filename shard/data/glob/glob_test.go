@@ -188,7 +188,7 @@ func TestLiteralPrefix(t *testing.T) {
 	}
 }
 
-func TestLiteralPrefixHolds(t *testing.T) {
+func TestLiteralPrefixAgreesWithMatch(t *testing.T) {
 	patterns := rapid.StringMatching(`[ab]{0,3}[ab*?\[\]^\\]{0,4}`)
 	strs := rapid.StringMatching(`[ab]{0,6}`)
 	rapid.Check(t, func(t *rapid.T) {

@@ -26,23 +26,23 @@ func TestModel(t *testing.T) {
 		if !Valid(e.Bytes) || !IsDense(e.Bytes) && len(e.Bytes) > max(limit, len(New())) {
 			rt.Fatalf("the sketch has %d bytes", len(e.Bytes))
 		}
-		same(rt, e.Bytes, &model)
+		checkRegisters(rt, e.Bytes, &model)
 		dense, err := ToDense(e.Bytes)
 		if err != nil {
 			rt.Fatal(err)
 		}
-		same(rt, dense, &model)
+		checkRegisters(rt, dense, &model)
 		model.Dense = IsDense(e.Bytes)
-		same(rt, model.Sketch(), &model)
+		checkRegisters(rt, model.Sketch(), &model)
 		merged := Edit{Bytes: New(), SparseLimit: limit}
 		if err := merged.Merge(&model); err != nil {
 			rt.Fatal(err)
 		}
-		same(rt, merged.Bytes, &model)
+		checkRegisters(rt, merged.Bytes, &model)
 	})
 }
 
-func same(rt *rapid.T, h []byte, model *Registers) {
+func checkRegisters(rt *rapid.T, h []byte, model *Registers) {
 	rt.Helper()
 	var got Registers
 	if err := got.Add(h); err != nil || got.Values != model.Values {
@@ -54,7 +54,7 @@ func same(rt *rapid.T, h []byte, model *Registers) {
 }
 
 // TestForged: no string that passes for a sketch makes a function panic, and an edit leaves the caller's bytes alone.
-func TestForged(t *testing.T) {
+func TestCorruptSketch(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := append(New()[:headerSize], rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(rt, "runs")...)
 		if rapid.Bool().Draw(rt, "dense") {

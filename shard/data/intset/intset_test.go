@@ -54,7 +54,7 @@ func TestValid(t *testing.T) {
 	if !Valid(good) || !Valid(New()) {
 		t.Fatal("a set of our own is refused")
 	}
-	for name, spoil := range map[string]func(b []byte) []byte{
+	for name, corrupt := range map[string]func(b []byte) []byte{
 		"empty":      func([]byte) []byte { return nil },
 		"truncated":  func(b []byte) []byte { return b[:len(b)-1] },
 		"longer":     func(b []byte) []byte { return append(b, 0) },
@@ -65,7 +65,7 @@ func TestValid(t *testing.T) {
 		"unsorted":   func(b []byte) []byte { b[8] = 9; return b },
 		"duplicate":  func(b []byte) []byte { b[8] = 1; return b },
 	} {
-		if Valid(spoil(slices.Clone(good))) {
+		if Valid(corrupt(slices.Clone(good))) {
 			t.Errorf("%s: accepted", name)
 		}
 	}
@@ -137,7 +137,7 @@ func TestRandomReachesAll(t *testing.T) {
 	}
 }
 
-func TestAllStops(t *testing.T) {
+func TestAllStopsOnBreak(t *testing.T) {
 	s, _ := New().Add(1)
 	s, _ = s.Add(2)
 	for v := range s.All {
@@ -148,7 +148,7 @@ func TestAllStops(t *testing.T) {
 	}
 }
 
-func TestMemoryStaysTight(t *testing.T) {
+func TestMemoryOverhead(t *testing.T) {
 	s := New()
 	for v := range int64(512) {
 		s, _ = s.Add(v)

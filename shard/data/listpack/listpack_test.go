@@ -236,7 +236,7 @@ func TestFindIntegerStoredAsString(t *testing.T) {
 	}
 }
 
-func TestValidRefuses(t *testing.T) {
+func TestValidRejectsMalformed(t *testing.T) {
 	base := build("a", "bc", "300", strings.Repeat("x", 70))
 	if !Valid(base) || !Valid(New()) {
 		t.Fatal("a pack of our own is refused")
@@ -266,7 +266,7 @@ func TestValidRefuses(t *testing.T) {
 	}
 }
 
-func TestMemoryStaysTight(t *testing.T) {
+func TestMemoryOverhead(t *testing.T) {
 	p := New()
 	for i := range 200 {
 		p = p.Append([]byte("value" + strconv.Itoa(i)))
@@ -322,11 +322,11 @@ func FuzzValid(f *testing.F) {
 			return
 		}
 		p := Pack(bytes.Clone(b))
-		there, back := forward(p), backward(p)
-		if !slices.Equal(there, back) || len(there) != p.Len() {
-			t.Fatalf("forward %q, backward %q, Len %d", there, back, p.Len())
+		fwd, back := forward(p), backward(p)
+		if !slices.Equal(fwd, back) || len(fwd) != p.Len() {
+			t.Fatalf("forward %q, backward %q, Len %d", fwd, back, p.Len())
 		}
-		for i, s := range there {
+		for i, s := range fwd {
 			if off := p.Find(p.First(), []byte(s), 0); off == None || text(p, off) != s || text(p, p.Seek(i)) != s {
 				t.Fatalf("%q at %d is not found", s, i)
 			}

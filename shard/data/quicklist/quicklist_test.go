@@ -82,9 +82,9 @@ func (m *model) step(t *rapid.T) {
 		m.l.RemoveRange(i, k)
 		m.want = slices.Delete(m.want, i, min(i+k, n))
 	case 10:
-		m.deleteWalk(t, i, false)
+		m.deleteWhileIterating(t, i, false)
 	case 11:
-		m.deleteWalk(t, i, true)
+		m.deleteWhileIterating(t, i, true)
 	}
 	clear(b) // the list must hold a copy
 }
@@ -108,7 +108,7 @@ func (m *model) pop(t *rapid.T, front bool) {
 }
 
 // deleteWalk removes some of the elements that it meets from i on.
-func (m *model) deleteWalk(t *rapid.T, i int, back bool) {
+func (m *model) deleteWhileIterating(t *rapid.T, i int, back bool) {
 	c := m.l.Index(i)
 	for c.Valid() {
 		if text(&c) != m.want[i] {
@@ -246,7 +246,7 @@ func TestIndexInLongList(t *testing.T) {
 	}
 }
 
-func TestMemoryStaysTight(t *testing.T) {
+func TestMemoryOverhead(t *testing.T) {
 	v := bytes.Repeat([]byte("v"), 30) // 32 bytes as an entry
 	for _, c := range []struct{ n, perElement int }{{1, 130}, {4, 75}, {10, 52}, {100, 45}, {100_000, 34}} {
 		for _, front := range []bool{false, true} {
@@ -289,7 +289,7 @@ func TestMovingWindow(t *testing.T) {
 
 // A queue of a few elements slides in its buffer, which must not be twice as
 // large for it.
-func TestSmallQueueStaysTight(t *testing.T) {
+func TestSmallQueueMemoryOverhead(t *testing.T) {
 	v := bytes.Repeat([]byte("v"), 64) // 66 bytes as an entry
 	for _, front := range []bool{false, true} {
 		l := New(DefaultFill)
@@ -315,7 +315,7 @@ func TestSmallQueueStaysTight(t *testing.T) {
 	}
 }
 
-func TestSizesAreWhatTheyAreCountedAs(t *testing.T) {
+func TestStructSizeConstants(t *testing.T) {
 	if n, l := unsafe.Sizeof(node{}), unsafe.Sizeof(List{}); n != nodeBytes || l > listBytes || l <= listBytes-16 {
 		t.Errorf("a node takes %d bytes, a List %d", n, l)
 	}

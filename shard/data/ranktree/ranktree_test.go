@@ -53,20 +53,20 @@ func (m *model) find(p pair) (int, bool) { return slices.BinarySearchFunc(m.want
 
 func (m *model) insert(score float64, member string) {
 	p := pair{score, member, 0}
-	i, there := m.find(p)
+	i, found := m.find(p)
 	p.ref = m.tb.add(member)
-	if added := m.tree.Insert(score, p.ref); added == there {
+	if added := m.tree.Insert(score, p.ref); added == found {
 		m.t.Fatalf("Insert(%v, %q) = %v", score, member, added)
 	}
-	if !there {
+	if !found {
 		m.want = slices.Insert(m.want, i, p)
 	}
 }
 
 func (m *model) delete(p pair) {
-	i, there := m.find(p)
+	i, found := m.find(p)
 	ref, ok := m.tree.Delete(p.score, []byte(p.member))
-	if ok != there || ok && ref != m.want[i].ref {
+	if ok != found || ok && ref != m.want[i].ref {
 		m.t.Fatalf("Delete(%v, %q) = %d, %v", p.score, p.member, ref, ok)
 	}
 	if ok {
@@ -76,15 +76,15 @@ func (m *model) delete(p pair) {
 }
 
 func (m *model) update(p pair, score float64) {
-	i, there := m.find(p)
+	i, found := m.find(p)
 	moved := pair{score, p.member, 0}
 	if _, taken := m.find(moved); taken && score != p.score {
 		return // a set has one score a member
 	}
-	if ok := m.tree.Update(p.score, []byte(p.member), score); ok != there {
+	if ok := m.tree.Update(p.score, []byte(p.member), score); ok != found {
 		m.t.Fatalf("Update(%v, %q, %v) = %v", p.score, p.member, score, ok)
 	}
-	if !there {
+	if !found {
 		return
 	}
 	moved.ref = m.want[i].ref
@@ -116,7 +116,7 @@ func (m *model) burst() {
 	r := rng.New(rapid.Uint64().Draw(m.t, "seed"))
 	score := func() float64 { return float64(r.Intn(200) - 100) }
 	member := func() string { return strconv.Itoa(r.Intn(1000)) }
-	some := func() pair {
+	pick := func() pair {
 		if len(m.want) == 0 || r.Intn(8) == 0 {
 			return pair{score(), member(), 0}
 		}
@@ -133,9 +133,9 @@ func (m *model) burst() {
 		case 4:
 			m.insert(7, fmt.Sprintf("same%05d", r.Intn(5000)))
 		case 5, 6:
-			m.delete(some())
+			m.delete(pick())
 		case 7:
-			p := some()
+			p := pick()
 			m.update(p, p.score+float64(r.Intn(5)-2))
 		}
 	}

@@ -18,7 +18,7 @@ func TestSequenceIsPinned(t *testing.T) {
 	}
 }
 
-func TestCopyContinuesAlike(t *testing.T) {
+func TestCopyYieldsSameSequence(t *testing.T) {
 	a := New(9)
 	a.Uint64()
 	b := *a
@@ -47,7 +47,7 @@ func TestIntnIsUniform(t *testing.T) {
 
 // At 3·2^61 a plain modulo or an unrejected multiply would favour a third of
 // the values two to one.
-func TestIntnRejectsUnequalShares(t *testing.T) {
+func TestIntnHasNoModuloBias(t *testing.T) {
 	const n, draws = 3 << 61, 30_000
 	r, below := New(5), 0
 	for range draws {
@@ -64,7 +64,7 @@ func TestIntnRejectsUnequalShares(t *testing.T) {
 	}
 }
 
-func TestIntnRefusesEmptyRange(t *testing.T) {
+func TestIntnPanicsOnEmptyRange(t *testing.T) {
 	for _, n := range []int{0, -1} {
 		func() {
 			defer func() {

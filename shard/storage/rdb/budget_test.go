@@ -14,7 +14,7 @@ import (
 )
 
 // forgedStream returns a stream whose nodes each have entries with the given fields, all with empty values.
-func forgedStream(nodes, entries int, fields ...[]byte) []byte {
+func craftStream(nodes, entries int, fields ...[]byte) []byte {
 	var e Encoder
 	value := appendLength([]byte{typeStream}, uint64(nodes))
 	for i := range nodes {
@@ -36,7 +36,7 @@ func forgedStream(nodes, entries int, fields ...[]byte) []byte {
 }
 
 // forgedPending returns a stream with a long group name, which each of its pending entries repeats.
-func forgedPending(name []byte, pending int) []byte {
+func craftPendingStream(name []byte, pending int) []byte {
 	w := groupWriter{e: &Encoder{}, dst: appendNumbers([]byte{typeStream2}, 0, 0, 1, 1, 0, 0, 0, 0, 0)}
 	w.Count(1)
 	w.Group(string(name), stream.ID{}, 0, pending)
@@ -77,12 +77,12 @@ func TestOneBudgetPerValue(t *testing.T) {
 		"set":                 {collection(typeSet, 1), limit, ErrTooLarge},
 		"hash":                {collection(typeHash, 2), limit, ErrTooLarge},
 		"sorted set":          {collection(typeSortedSet, 1), limit, ErrTooLarge},
-		"stream":              {forgedStream(250, 100, long), limit, ErrTooLarge},
-		"many fields":         {forgedStream(1, 1, make([][]byte, 100_000)...), limit, ErrTooLarge},
-		"stream, no limit":    {forgedStream(250, 100, long), 0, errExpansion},
-		"pending, no limit":   {forgedPending(bytes.Repeat(long, 10), 1000), 0, errExpansion},
+		"stream":              {craftStream(250, 100, long), limit, ErrTooLarge},
+		"many fields":         {craftStream(1, 1, make([][]byte, 100_000)...), limit, ErrTooLarge},
+		"stream, no limit":    {craftStream(250, 100, long), 0, errExpansion},
+		"pending, no limit":   {craftPendingStream(bytes.Repeat(long, 10), 1000), 0, errExpansion},
 		"list, no limit":      {collection(typeList, 1), 0, nil},
-		"stream within limit": {forgedStream(10, 100, long[:100]), limit, nil},
+		"stream within limit": {craftStream(10, 100, long[:100]), limit, nil},
 	} {
 		cfg := engine.DefaultConfig()
 		err := ReadPayload(AppendFooter(slices.Clone(c.value)), &keyspace.Entry{}, cfg, c.limit, false, func(ops []byte) []byte { return ops })
@@ -106,13 +106,13 @@ func readFile(file string, limit int64) (*Summary, error) {
 }
 
 func TestStreamEntryNeedsFields(t *testing.T) {
-	value := forgedStream(1, 1)
+	value := craftStream(1, 1)
 	if _, err := readFile("REDIS0004\x0f\x01k"+string(value[1:])+"\xff", 0); err == nil {
 		t.Error("an entry without fields was accepted")
 	}
 }
 
-func TestModuleDataOutsideOfKeysIsSkippedAndNamed(t *testing.T) {
+func TestModuleAuxDataIsSkippedAndReported(t *testing.T) {
 	const module = "\xf7\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00" + "\x02\x02" + "\x01\x05" + "\x03abcd" + "\x04abcdefgh" + "\x05\x01x" + "\x00"
 	sum, err := readFile("REDIS0004"+module+"\x00\x01k\x01v"+module+"\xff", 0)
 	if err != nil || sum.Keys != 1 || !slices.Equal(sum.SkippedModules, []string{"vectorset"}) {

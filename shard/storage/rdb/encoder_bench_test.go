@@ -28,13 +28,13 @@ func BenchmarkWrite(b *testing.B) {
 				h.Do(line)
 			}
 			var e rdb.Encoder
-			var piece []byte
+			var chunk []byte
 			for b.Loop() {
 				w := rdb.NewWriter(io.Discard)
 				h.Engine.KS.Scan(0, 0, 1<<40, func(r data.Ref) {
-					if piece = e.Key(piece, h.Engine.KS, r); len(piece) > 64<<10 {
-						w.Write(piece)
-						piece = piece[:0]
+					if chunk = e.Key(chunk, h.Engine.KS, r); len(chunk) > 64<<10 {
+						w.Write(chunk)
+						chunk = chunk[:0]
 					}
 				})
 				b.SetBytes(w.Bytes())

@@ -16,7 +16,7 @@ import (
 )
 
 // restored gives a keyspace the value of a payload.
-func restored(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) error {
+func restorePayload(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) error {
 	var parts [][]byte
 	err := rdb.ReadPayload(payload, &keyspace.Entry{Name: []byte("key")}, cfg, cfg.MaxMemory, false, func(ops []byte) []byte {
 		parts = append(parts, ops)
@@ -36,7 +36,7 @@ func restored(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) error {
 }
 
 // hostile are values with what is wrong with them. A value begins with its type.
-var hostile = map[string]string{
+var malformedValues = map[string]string{
 	"a text of 2^60 bytes":                    "\x00\x81\x10\x00\x00\x00\x00\x00\x00\x00",
 	"a text that is longer than all":          "\x00\x80\x3f\xff\xff\xffabc",
 	"a bad compressed text":                   "\x00\xc3\x04\x14\x01ab\xff",
@@ -83,29 +83,29 @@ var hostile = map[string]string{
 	"a field without its expiry":              "\x17\x0d\x0d\x00\x00\x00\x02\x00\x81a\x02\x81b\x02\xff",
 }
 
-func TestHostilePayloads(t *testing.T) {
+func TestMalformedPayloads(t *testing.T) {
 	cfg := engine.DefaultConfig()
 	ks := keyspace.New(0, 1<<14, 1)
 	defer ks.Close()
-	for what, value := range hostile {
-		err := restored(ks, rdb.AppendFooter([]byte(value)), cfg)
+	for what, value := range malformedValues {
+		err := restorePayload(ks, rdb.AppendFooter([]byte(value)), cfg)
 		if !errors.As(err, new(*rdb.Error)) || ks.Len(0) != 0 {
 			t.Errorf("%s was taken: %v", what, err)
 		}
 		t.Logf("%s: %v", what, err)
-		if of := strings.HasPrefix(what, "a module") || strings.HasSuffix(what, "expire"); of != errors.Is(err, rdb.ErrUnsupported) {
+		if unsupported := strings.HasPrefix(what, "a module") || strings.HasSuffix(what, "expire"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
 }
 
 // TestMemoryFollowsWhatArrives: neither announced lengths nor endless input take more memory than what is read.
-func TestMemoryFollowsWhatArrives(t *testing.T) {
+func TestMemoryBoundedByInput(t *testing.T) {
 	read := func(in io.Reader, limit int) error {
-		taken := 0
+		emitted := 0
 		_, err := rdb.Read(in, rdb.Options{Config: engine.DefaultConfig(), Shards: 1, Shard: func(uint16) int { return 0 },
 			Emit: func(_ int, ops []byte) ([]byte, error) {
-				if taken += len(ops); taken > limit {
+				if emitted += len(ops); emitted > limit {
 					return nil, io.ErrShortBuffer
 				}
 				return ops, nil
@@ -114,7 +114,7 @@ func TestMemoryFollowsWhatArrives(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	for what, value := range hostile {
+	for what, value := range malformedValues {
 		if err := read(strings.NewReader("REDIS0010"+value[:1]+"\x01k"+value[1:]), 1<<20); err == nil {
 			t.Errorf("%s was taken", what)
 		}
@@ -137,7 +137,7 @@ func (zeros) Read(b []byte) (int, error) {
 }
 
 func FuzzPayload(f *testing.F) {
-	for _, value := range hostile {
+	for _, value := range malformedValues {
 		f.Add([]byte(value))
 	}
 	h := enginetest.New(f, shard.Commands())
@@ -150,7 +150,7 @@ func FuzzPayload(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value []byte) {
 		ks := keyspace.New(0, 1<<14, 1)
 		defer ks.Close()
-		if restored(ks, rdb.AppendFooter(bytes.Clone(value)), h.Config) != nil {
+		if restorePayload(ks, rdb.AppendFooter(bytes.Clone(value)), h.Config) != nil {
 			return
 		}
 		var k keyspace.Key
@@ -159,7 +159,7 @@ func FuzzPayload(f *testing.F) {
 		for more := remaining != nil; more; {
 			again, more = new(rdb.Encoder).More(again, remaining, 100)
 		}
-		if err := restored(ks, rdb.AppendFooter(again), h.Config); err != nil {
+		if err := restorePayload(ks, rdb.AppendFooter(again), h.Config); err != nil {
 			t.Errorf("%q was written again as %q: %v", value, again, err)
 		}
 	})

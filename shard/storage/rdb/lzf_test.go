@@ -8,8 +8,8 @@ import (
 )
 
 func TestChecksum(t *testing.T) {
-	if is := checksum(0, []byte("123456789")); is != 0xe9c6d914c4b8d9ca {
-		t.Errorf("%x", is)
+	if got := checksum(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
+		t.Errorf("%x", got)
 	}
 	long := bytes.Repeat([]byte("0123456789"), 1000)
 	if whole, parts := checksum(0, long), checksum(checksum(0, long[:17]), long[17:]); whole != parts {
@@ -17,7 +17,7 @@ func TestChecksum(t *testing.T) {
 	}
 }
 
-func TestCompressed(t *testing.T) {
+func TestCompressionRoundTrip(t *testing.T) {
 	c := new(compressor)
 	rapid.Check(t, func(t *rapid.T) {
 		var text []byte
@@ -29,22 +29,22 @@ func TestCompressed(t *testing.T) {
 			}
 			text = append(text, rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "new")...)
 		}
-		short := c.append([]byte("head"), text, 0)
-		if short == nil {
+		compressed := c.append([]byte("head"), text, 0)
+		if compressed == nil {
 			return
 		}
-		if len(short) > len(text)+4 {
-			t.Fatalf("%d bytes became %d", len(text), len(short)-4)
+		if len(compressed) > len(text)+4 {
+			t.Fatalf("%d bytes became %d", len(text), len(compressed)-4)
 		}
-		got, ok := decompress([]byte("head"), short[4:], len(text))
+		got, ok := decompress([]byte("head"), compressed[4:], len(text))
 		if !ok || !bytes.Equal(got[4:], text) {
 			t.Fatalf("%q came back as %q, %v", text, got, ok)
 		}
-		if _, ok := decompress(nil, short[4:], len(text)+1); ok {
+		if _, ok := decompress(nil, compressed[4:], len(text)+1); ok {
 			t.Fatal("a wrong length was taken")
 		}
 	})
-	if short := c.append(nil, bytes.Repeat([]byte("a"), 10000), 0); len(short) > 200 {
-		t.Errorf("10000 times the same became %d bytes", len(short))
+	if compressed := c.append(nil, bytes.Repeat([]byte("a"), 10000), 0); len(compressed) > 200 {
+		t.Errorf("10000 times the same became %d bytes", len(compressed))
 	}
 }

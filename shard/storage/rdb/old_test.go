@@ -12,7 +12,7 @@ import (
 )
 
 // TestOldAndNewFiles reads what testdata/make.sh has made with other versions.
-func TestOldAndNewFiles(t *testing.T) {
+func TestFilesFromOtherRedisVersions(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.DoArgs("SET", "text", "some text")
 	h.DoArgs("SET", "int", "-70000")
@@ -46,7 +46,7 @@ func TestOldAndNewFiles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			same(t, h.Engine.KS, all)
+			checkSameKeys(t, h.Engine.KS, all)
 			t.Logf("%+v", *s)
 		})
 	}

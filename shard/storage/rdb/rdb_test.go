@@ -17,7 +17,7 @@ import (
 )
 
 // save writes all keys of a keyspace to a file, large values in pieces of so many bytes.
-func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, piece int) []byte {
+func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, chunk int) []byte {
 	t.Helper()
 	var file bytes.Buffer
 	w := rdb.NewWriter(&file)
@@ -32,7 +32,7 @@ func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, piece int) []byte
 				b, remaining := e.Begin(nil, ks, r)
 				_, _ = w.Write(b)
 				for more := remaining != nil; more; {
-					b, more = e.More(b[:0], remaining, piece)
+					b, more = e.More(b[:0], remaining, chunk)
 					_, _ = w.Write(b)
 				}
 			})
@@ -67,7 +67,7 @@ func load(file []byte, now int64, cfg *engine.Config) ([]*keyspace.Keyspace, *rd
 }
 
 // same holds all keys of a shard against those that were loaded.
-func same(t *testing.T, ks *keyspace.Keyspace, all []*keyspace.Keyspace) {
+func checkSameKeys(t *testing.T, ks *keyspace.Keyspace, all []*keyspace.Keyspace) {
 	t.Helper()
 	for db := range keyspace.Databases {
 		keys := 0
@@ -89,15 +89,15 @@ func same(t *testing.T, ks *keyspace.Keyspace, all []*keyspace.Keyspace) {
 	}
 }
 
-type line struct {
-	db    int
-	words []string
+type seedCommand struct {
+	db   int
+	args []string
 }
 
 // lines are commands that make keys of all kinds and encodings.
-func lines(now int64) (all []line) {
+func seedCommands(now int64) (all []seedCommand) {
 	at := func(seconds int64) string { return fmt.Sprint(now + 1000*seconds) }
-	do := func(words ...string) { all = append(all, line{0, words}) }
+	do := func(words ...string) { all = append(all, seedCommand{0, words}) }
 	long := strings.Repeat("abcdefgh 0123456789 ", 20000)
 	texts := []string{"", "a", "7", "-129", "40000", "-70000", "9223372036854775807", "007", "12345678901", "-2147483649", "0.5", "127", "4095",
 		"-8388608", long[:20], long[:21], long[:63], long[:64], long[:4095], long[:4096], long[:16383], long[:16384], long, strings.Repeat(long, 6)}
@@ -141,15 +141,15 @@ func lines(now int64) (all []line) {
 	do("XGROUP", "CREATE", "empty stream", "g", "$", "MKSTREAM")
 	do("ZADD", "scores", "inf", "a", "-inf", "b", "1e300", "c", "-0.1", "d", "1e-5", "e", "17", "f", "0", "g")
 	do("PEXPIREAT", "scores", at(1000))
-	all = append(all, line{3, []string{"SET", "12", "v", "PXAT", at(50)}}, line{15, []string{"SADD", "s", "a", "b"}})
+	all = append(all, seedCommand{3, []string{"SET", "12", "v", "PXAT", at(50)}}, seedCommand{15, []string{"SADD", "s", "a", "b"}})
 	return all
 }
 
 // fill gives a shard keys of all kinds and encodings.
 func fill(h *enginetest.Harness) {
-	for _, l := range lines(h.Now) {
+	for _, l := range seedCommands(h.Now) {
 		h.DB = l.db
-		h.DoArgs(l.words...)
+		h.DoArgs(l.args...)
 	}
 	h.DB = 0
 }
@@ -162,7 +162,7 @@ func deliver(h *enginetest.Harness) {
 	h.Do("XCLAIM stream g bob 0 18446744073709551615-1 FORCE IDLE 7000 RETRYCOUNT 70000")
 }
 
-func TestFilesAreReadAgain(t *testing.T) {
+func TestFileRoundTrip(t *testing.T) {
 	for _, e := range []*rdb.Encoder{{}, {NoCompression: true}, {Access: true}, {Access: true, LFU: true}} {
 		h := enginetest.New(t, shard.Commands())
 		fill(h)
@@ -175,14 +175,14 @@ func TestFilesAreReadAgain(t *testing.T) {
 		if s.Version != rdb.Version || s.Properties["redis-ver"] != "7.0.15" || s.Bytes != int64(len(file)) {
 			t.Errorf("%+v", s)
 		}
-		same(t, h.Engine.KS, all)
+		checkSameKeys(t, h.Engine.KS, all)
 		if _, s, err := load(file, h.Now+50000, h.Config); err != nil || s.Expired != 1 {
 			t.Errorf("%d keys have expired, want 1, %v", s.Expired, err)
 		}
 	}
 }
 
-func TestDamageIsFound(t *testing.T) {
+func TestCorruptionIsDetected(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.Do("SET key value")
 	file := save(t, h.Engine.KS, &rdb.Encoder{}, 1000)

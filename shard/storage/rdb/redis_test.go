@@ -60,7 +60,7 @@ func startRedis(t *testing.T, file []byte, options ...string) (c *redis.Client, 
 }
 
 // saved returns what redis-server saves.
-func saved(t *testing.T, c *redis.Client, dir string) []byte {
+func saveRedis(t *testing.T, c *redis.Client, dir string) []byte {
 	t.Helper()
 	if err := c.Save(t.Context()).Err(); err != nil {
 		t.Fatal(err)
@@ -73,12 +73,12 @@ func saved(t *testing.T, c *redis.Client, dir string) []byte {
 }
 
 // run runs commands in one pipeline.
-func run(t *testing.T, c *redis.Client, all []line) {
+func run(t *testing.T, c *redis.Client, all []seedCommand) {
 	t.Helper()
 	_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
 		for _, l := range all {
-			args := make([]any, len(l.words))
-			for i, w := range l.words {
+			args := make([]any, len(l.args))
+			for i, w := range l.args {
 				args[i] = w
 			}
 			p.Do(t.Context(), "SELECT", l.db)
@@ -92,7 +92,7 @@ func run(t *testing.T, c *redis.Client, all []line) {
 }
 
 // TestRedisReadsOurFiles, and what it then saves is the same.
-func TestRedisReadsOurFiles(t *testing.T) {
+func TestRedisReadsTroupeFiles(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.Now = time.Now().UnixMilli()
 	fill(h)
@@ -100,11 +100,11 @@ func TestRedisReadsOurFiles(t *testing.T) {
 	for _, e := range []*rdb.Encoder{{}, {NoCompression: true, Access: true}} {
 		file := save(t, h.Engine.KS, e, 10000)
 		c, dir := startRedis(t, file)
-		all, _, err := load(saved(t, c, dir), h.Now, h.Config)
+		all, _, err := load(saveRedis(t, c, dir), h.Now, h.Config)
 		if err != nil {
 			t.Fatal(err)
 		}
-		same(t, h.Engine.KS, all)
+		checkSameKeys(t, h.Engine.KS, all)
 		if out, err := exec.Command("redis-check-rdb", filepath.Join(dir, "dump.rdb")).CombinedOutput(); err != nil {
 			t.Errorf("redis-check-rdb: %v\n%s", err, out)
 		}
@@ -112,20 +112,20 @@ func TestRedisReadsOurFiles(t *testing.T) {
 }
 
 // TestWeReadRedisFiles: the same commands make the same keys.
-func TestWeReadRedisFiles(t *testing.T) {
+func TestTroupeReadsRedisFiles(t *testing.T) {
 	for _, options := range [][]string{{"--rdbcompression", "no"}, {"--maxmemory-policy", "allkeys-lfu"}, {"--maxmemory-policy", "allkeys-lru"}} {
 		c, dir := startRedis(t, nil, options...)
 		h := enginetest.New(t, shard.Commands())
 		h.Now = time.Now().UnixMilli()
 		fill(h)
-		run(t, c, lines(h.Now))
-		all, s, err := load(saved(t, c, dir), h.Now, h.Config)
+		run(t, c, seedCommands(h.Now))
+		all, s, err := load(saveRedis(t, c, dir), h.Now, h.Config)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if s.Properties["redis-bits"] != "64" {
 			t.Errorf("%+v", s)
 		}
-		same(t, h.Engine.KS, all)
+		checkSameKeys(t, h.Engine.KS, all)
 	}
 }

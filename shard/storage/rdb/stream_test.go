@@ -10,7 +10,7 @@ import (
 )
 
 // Streams of Redis 5 and of 7.2 and later: the first have no counters, the others tell when consumers were active.
-func TestStreamsOfOtherVersions(t *testing.T) {
+func TestStreamFormatVersions(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.Do("XADD key 1-1 a 1 b 2")
 	h.Do("XADD key 1-2 a 1")
@@ -28,7 +28,7 @@ func TestStreamsOfOtherVersions(t *testing.T) {
 	}
 	want := h.Do("XINFO STREAM key FULL")
 	for kind, text := range map[byte]string{15: older, 19: string(value), 21: newer} {
-		if err := restored(h.Engine.KS, rdb.AppendFooter(append([]byte{kind}, text[1:]...)), h.Config); err != nil {
+		if err := restorePayload(h.Engine.KS, rdb.AppendFooter(append([]byte{kind}, text[1:]...)), h.Config); err != nil {
 			t.Errorf("type %d: %v", kind, err)
 		}
 		if got := h.Do("XINFO STREAM key FULL"); got != want {

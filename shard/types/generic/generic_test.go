@@ -128,11 +128,11 @@ func fill(h *enginetest.Harness, n int) (keys []string) {
 func content(h *enginetest.Harness, key string) string {
 	read := map[string]string{"+string": "GET %s", "+list": "LRANGE %s 0 -1", "+set": "SMEMBERS %s", "+zset": "ZRANGE %s 0 -1 WITHSCORES", "+hash": "HGETALL %s"}
 	kind := h.Do("TYPE " + key)
-	words := strings.Fields(h.Do(fmt.Sprintf(read[kind], key)))
+	fields := strings.Fields(h.Do(fmt.Sprintf(read[kind], key)))
 	if kind == "+set" || kind == "+hash" { // in no order
-		slices.Sort(words)
+		slices.Sort(fields)
 	}
-	return strings.Join(append(words, kind, h.Do("OBJECT ENCODING "+key), h.Do("PEXPIRETIME "+key)), " ")
+	return strings.Join(append(fields, kind, h.Do("OBJECT ENCODING "+key), h.Do("PEXPIRETIME "+key)), " ")
 }
 
 // TestImages takes values of all types and encodings to another key by image.

@@ -11,34 +11,34 @@ import (
 func TestSlotKeys(t *testing.T) {
 	const keys = 300
 	h := newHarness(t)
-	in := slot.Of([]byte("{a}"))
+	slotNum := slot.Of([]byte("{a}"))
 	next := "x" // a key of a slot that a scan may run on into
-	for i := 0; slot.Of([]byte(next)) <= in || slot.Of([]byte(next)) > in+20; i++ {
+	for i := 0; slot.Of([]byte(next)) <= slotNum || slot.Of([]byte(next)) > slotNum+20; i++ {
 		next = fmt.Sprint("n", i)
 	}
-	ask := func(name string, args ...any) []byte {
+	query := func(name string, args ...any) []byte {
 		words := [][]byte{[]byte(name)}
 		for _, a := range args {
 			words = append(words, fmt.Append(nil, a))
 		}
 		return h.Raw(words)
 	}
-	h.Expect(fmt.Sprint("~slotlen ", in), ":0")
-	if got := string(ask("~slotkeys", in, 10)); got != "*0\r\n" {
+	h.Expect(fmt.Sprint("~slotlen ", slotNum), ":0")
+	if got := string(query("~slotkeys", slotNum, 10)); got != "*0\r\n" {
 		t.Errorf("an empty slot has %q", got)
 	}
 	h.Expect("SET "+next+" v", "+OK")
 	for i := range keys {
 		h.Expect(fmt.Sprintf("SET {a}%d v", i), "+OK")
 	}
-	h.Expect(fmt.Sprint("~slotlen ", in), fmt.Sprint(":", keys))
+	h.Expect(fmt.Sprint("~slotlen ", slotNum), fmt.Sprint(":", keys))
 	for _, count := range []int{0, 1, 7, keys, keys + 50} {
 		names := map[string]bool{}
 		total, foreign := 0, 0
-		reply.Elements(ask("~slotkeys", in, count), func(v reply.Value) {
+		reply.Elements(query("~slotkeys", slotNum, count), func(v reply.Value) {
 			total++
 			names[string(v.Bulk)] = true
-			if slot.Of(v.Bulk) != in {
+			if slot.Of(v.Bulk) != slotNum {
 				foreign++
 			}
 		})

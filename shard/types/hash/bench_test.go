@@ -12,7 +12,7 @@ import (
 )
 
 // line splits a command line once, for runs that must not allocate.
-func line(words ...string) (args [][]byte) {
+func byteArgs(words ...string) (args [][]byte) {
 	for _, w := range words {
 		args = append(args, []byte(w))
 	}
@@ -27,9 +27,9 @@ func TestExistingFieldsDoNotAllocate(t *testing.T) {
 			h.Do(fmt.Sprintf("HSET h f%d %d", i, i))
 		}
 		for _, args := range [][][]byte{
-			line("HSET", "h", "f5", "value"), line("HSET", "h", "f5", "3", "f7", "other"), line("HGET", "h", "f5"),
-			line("HMGET", "h", "f5", "f6", "z"), line("HEXISTS", "h", "f5"), line("HSTRLEN", "h", "f6"),
-			line("HLEN", "h"), line("HINCRBY", "h", "f8", "3"), line("HSETNX", "h", "f1", "x"), line("HDEL", "h", "zz"),
+			byteArgs("HSET", "h", "f5", "value"), byteArgs("HSET", "h", "f5", "3", "f7", "other"), byteArgs("HGET", "h", "f5"),
+			byteArgs("HMGET", "h", "f5", "f6", "z"), byteArgs("HEXISTS", "h", "f5"), byteArgs("HSTRLEN", "h", "f6"),
+			byteArgs("HLEN", "h"), byteArgs("HINCRBY", "h", "f8", "3"), byteArgs("HSETNX", "h", "f1", "x"), byteArgs("HDEL", "h", "zz"),
 		} {
 			h.Raw(args)
 			if got := testing.AllocsPerRun(100, func() { h.Raw(args) }); got != 0 {
@@ -66,7 +66,7 @@ func (x *bench) run() {
 
 // fill adds n fields of 64 bytes.
 func (x *bench) fill(n int) (fields [][]byte) {
-	args := line("HSET", "h", "", string(bytes.Repeat([]byte("v"), 64)))
+	args := byteArgs("HSET", "h", "", string(bytes.Repeat([]byte("v"), 64)))
 	for i := range n {
 		fields = append(fields, fmt.Appendf(nil, "element:%012d", i))
 		args[2] = fields[i]
@@ -79,7 +79,7 @@ func (x *bench) fill(n int) (fields [][]byte) {
 func scatter(i int) int { return i * 0x9E3779B1 & (1<<20 - 1) }
 
 func BenchmarkHSetExisting(b *testing.B) {
-	args := line("HSET", "h", "", string(bytes.Repeat([]byte("w"), 64)))
+	args := byteArgs("HSET", "h", "", string(bytes.Repeat([]byte("w"), 64)))
 	x := newBench(b, args)
 	fields := x.fill(1 << 20)
 	for i := 0; b.Loop(); i++ {
@@ -89,7 +89,7 @@ func BenchmarkHSetExisting(b *testing.B) {
 }
 
 func BenchmarkHGet(b *testing.B) {
-	args := line("HGET", "h", "")
+	args := byteArgs("HGET", "h", "")
 	x := newBench(b, args)
 	fields := x.fill(1 << 20)
 	for i := 0; b.Loop(); i++ {
@@ -99,7 +99,7 @@ func BenchmarkHGet(b *testing.B) {
 }
 
 func BenchmarkHSetSmall(b *testing.B) {
-	args := line("HSET", "h", "", "value")
+	args := byteArgs("HSET", "h", "", "value")
 	x := newBench(b, args)
 	fields := x.fill(16)
 	for i := 0; b.Loop(); i++ {
@@ -109,7 +109,7 @@ func BenchmarkHSetSmall(b *testing.B) {
 }
 
 func BenchmarkHSetNew(b *testing.B) {
-	args := line("HSET", "h", "", string(bytes.Repeat([]byte("w"), 64)))
+	args := byteArgs("HSET", "h", "", string(bytes.Repeat([]byte("w"), 64)))
 	x := newBench(b, args)
 	for i := 0; b.Loop(); i++ {
 		args[2] = fmt.Appendf(args[2][:0], "new:%012d", i)

@@ -65,7 +65,7 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-func TestWhole(t *testing.T) {
+func TestReadAllFields(t *testing.T) {
 	h := newHarness(t)
 	h.Do("HSET h a 1 b x")
 	h.Expect("HGETALL h", "*4 $1 a $1 1 $1 b $1 x")

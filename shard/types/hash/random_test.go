@@ -142,7 +142,7 @@ func TestScanTable(t *testing.T) {
 
 // Applications make pages with COUNT (BullMQ does, of a job's children): as
 // in Redis, a call on a table must not bring many more than were asked for.
-func TestScanBringsAsManyAsAsked(t *testing.T) {
+func TestScanHonorsCount(t *testing.T) {
 	for _, c := range []struct{ fields, count int }{{72, 50}, {65, 50}, {72, 1}, {3000, 10}, {3000, 50}, {3000, 1100}} {
 		h := newHarness(t)
 		for i := range c.fields {

@@ -45,11 +45,11 @@ func pairsOf(o hash.Hash) map[string]string {
 	return pairs
 }
 
-var words = []string{"", "a", "b", "c", "12", "-5", "007", "long-value", "9223372036854775807", "1.5"}
+var sampleValues = []string{"", "a", "b", "c", "12", "-5", "007", "long-value", "9223372036854775807", "1.5"}
 
 // randomCommand draws a command that changes one of two hashes.
 func randomCommand(t *rapid.T) []string {
-	word := rapid.SampledFrom(words)
+	word := rapid.SampledFrom(sampleValues)
 	cmd := rapid.SampledFrom([]string{"HSET", "HSET", "HSET", "HDEL", "HDEL", "HINCRBY", "HINCRBYFLOAT", "HSETNX"}).Draw(t, "cmd")
 	args := []string{cmd, rapid.SampledFrom([]string{"h", "k"}).Draw(t, "key"), word.Draw(t, "field")}
 	switch cmd {
@@ -104,7 +104,7 @@ func TestModel(t *testing.T) {
 		h := newHarness(t)
 		h.Config.HashMaxEntries = rapid.SampledFrom([]int{0, 3, 100}).Draw(rt, "entries")
 		model := map[string]string{}
-		field := rapid.SampledFrom(words)
+		field := rapid.SampledFrom(sampleValues)
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {
 			f, v := field.Draw(rt, "field"), field.Draw(rt, "value")
 			_, had := model[f]

@@ -13,7 +13,7 @@ import (
 )
 
 // TestUndo: whatever a saga has done to sketches, sparse, dense or damaged, can be undone, byte by byte.
-func TestUndo(t *testing.T) {
+func TestRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := enginetest.New(t, slices.Concat(hyperloglog.Commands, str.Commands))
 		h.Config.HLLSparseMax = 60

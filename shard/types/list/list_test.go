@@ -202,7 +202,7 @@ func TestFill(t *testing.T) {
 	}
 }
 
-func TestListHasNoMoreThanItCounts(t *testing.T) {
+func TestMemBytesCoversStruct(t *testing.T) {
 	if got, want := int64(unsafe.Sizeof(Long{})), New(-2).MemBytes(); got > want {
 		t.Errorf("a Long has %d bytes, MemBytes counts %d", got, want)
 	}

@@ -102,7 +102,7 @@ func (o *oracle) reply() string {
 }
 
 // Random commands, errors included, answer as redis-server does.
-func TestAnswersEqualRedis(t *testing.T) {
+func TestRepliesMatchRedis(t *testing.T) {
 	o := startOracle(t)
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {

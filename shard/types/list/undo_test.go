@@ -23,7 +23,7 @@ func drawCommand(t *rapid.T) []string {
 			return rapid.SampledFrom([]string{"", "x", "y", "7", "07"}).Draw(t, "word")
 		}
 	}
-	place := func() string {
+	index := func() string {
 		return fmt.Sprint(rapid.SampledFrom([]int64{0, 1, 2, 3, 5, 9, 100, -1, -2, -3, -7, 1<<63 - 1, -1 << 63}).Draw(t, "place"))
 	}
 	end := func() string { return rapid.SampledFrom([]string{"LEFT", "RIGHT"}).Draw(t, "end") }
@@ -38,21 +38,21 @@ func drawCommand(t *rapid.T) []string {
 	case 3:
 		return []string{rapid.SampledFrom([]string{"LPOP", "RPOP"}).Draw(t, "pop"), key}
 	case 4:
-		return []string{rapid.SampledFrom([]string{"LPOP", "RPOP"}).Draw(t, "pop"), key, place()}
+		return []string{rapid.SampledFrom([]string{"LPOP", "RPOP"}).Draw(t, "pop"), key, index()}
 	case 5:
-		return []string{"LSET", key, place(), text()}
+		return []string{"LSET", key, index(), text()}
 	case 6:
-		return []string{"LTRIM", key, place(), place()}
+		return []string{"LTRIM", key, index(), index()}
 	case 7:
-		return []string{"LREM", key, place(), text()}
+		return []string{"LREM", key, index(), text()}
 	case 8:
 		return []string{"LINSERT", key, rapid.SampledFrom([]string{"BEFORE", "after", "at"}).Draw(t, "where"), text(), text()}
 	case 9:
-		return drawPos(t, key, text, place)
+		return drawPos(t, key, text, index)
 	case 10:
-		return []string{"LINDEX", key, place()}
+		return []string{"LINDEX", key, index()}
 	case 11:
-		return []string{"LRANGE", key, place(), place()}
+		return []string{"LRANGE", key, index(), index()}
 	case 12:
 		return []string{"~lpopfirst", key, end(), "2"}
 	default:
@@ -60,11 +60,11 @@ func drawCommand(t *rapid.T) []string {
 	}
 }
 
-func drawPos(t *rapid.T, key string, text, place func() string) []string {
+func drawPos(t *rapid.T, key string, text, index func() string) []string {
 	args := []string{"LPOS", key, text()}
 	for _, option := range []string{"RANK", "COUNT", "maxlen"} {
 		if rapid.Bool().Draw(t, option) {
-			args = append(args, option, place())
+			args = append(args, option, index())
 		}
 	}
 	return args

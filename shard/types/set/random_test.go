@@ -103,7 +103,7 @@ func TestRandomMembersAreFair(t *testing.T) {
 	}
 }
 
-func TestPopManyLeavesTheOthers(t *testing.T) {
+func TestPopCountKeepsRemainingMembers(t *testing.T) {
 	for _, prefix := range []string{"", "m"} {
 		for _, count := range []int{1, 10, 80, 95, 99, 100} {
 			h := newHarness(t)
@@ -127,7 +127,7 @@ func TestPopManyLeavesTheOthers(t *testing.T) {
 }
 
 // TestPopMostMayLeaveAnIntset holds a way back from a table that Redis has.
-func TestPopMostMayLeaveAnIntset(t *testing.T) {
+func TestPopByRebuildingConvertsToIntset(t *testing.T) {
 	h := newHarness(t)
 	h.Config.SetMaxIntset = 10
 	addMany(h, "", 100)
@@ -138,7 +138,7 @@ func TestPopMostMayLeaveAnIntset(t *testing.T) {
 }
 
 // TestPopKeepsTheExpiry tries one member, few, and most of them.
-func TestPopKeepsTheExpiry(t *testing.T) {
+func TestPopPreservesExpiry(t *testing.T) {
 	for _, line := range []string{"SPOP s", "SPOP s 10", "SPOP s 95"} {
 		h := newHarness(t)
 		addMany(h, "m", 100)

@@ -35,11 +35,11 @@ func state(h *enginetest.Harness) string {
 	return text
 }
 
-var words = []string{"", "a", "b", "0", "1", "12", "-5", "007", "70000", "-9223372036854775808", "9223372036854775807"}
+var sampleMembers = []string{"", "a", "b", "0", "1", "12", "-5", "007", "70000", "-9223372036854775808", "9223372036854775807"}
 
 // randomCommand draws a command that changes one of two sets.
 func randomCommand(t *rapid.T) []string {
-	word := rapid.SampledFrom(words)
+	word := rapid.SampledFrom(sampleMembers)
 	cmd := rapid.SampledFrom([]string{"SADD", "SADD", "SADD", "SREM", "SREM", "SPOP", "~sstore"}).Draw(t, "cmd")
 	args := []string{cmd, rapid.SampledFrom([]string{"s", "k"}).Draw(t, "key")}
 	switch cmd {
@@ -103,7 +103,7 @@ func TestModel(t *testing.T) {
 		h := newHarness(t)
 		h.Config.SetMaxIntset = rapid.SampledFrom([]int{0, 3, 100}).Draw(rt, "ints")
 		model := map[string]bool{}
-		word := rapid.SampledFrom(words)
+		word := rapid.SampledFrom(sampleMembers)
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {
 			m, cmd := word.Draw(rt, "member"), "SREM"
 			changes := model[m]
@@ -143,7 +143,7 @@ func check(t *rapid.T, got, want string) {
 }
 
 // TestRollbackOfAWiderInteger restores the array's width too.
-func TestRollbackOfAWiderInteger(t *testing.T) {
+func TestRollbackRestoresIntsetWidth(t *testing.T) {
 	h := newHarness(t)
 	h.Do("SADD s 1 2")
 	before := state(h)

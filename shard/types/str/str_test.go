@@ -107,7 +107,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-func TestTimeToLiveKept(t *testing.T) {
+func TestTTLPreservation(t *testing.T) {
 	keeps := map[string]bool{
 		"INCR k": true, "APPEND k 1": true, "SETRANGE k 0 1": true, "INCRBYFLOAT k 1": true, "SET k 1 KEEPTTL": true,
 		"SET k 1": false, "GETSET k 1": false, "GETEX k PERSIST": false, "SETRANGE k 5 1": true,
@@ -139,12 +139,12 @@ func TestRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := enginetest.New(t, str.Commands)
 		for range rapid.IntRange(0, 6).Draw(rt, "before") {
-			h.DoArgs(draw(rt)...)
+			h.DoArgs(drawCommand(rt)...)
 		}
 		before := h.Snapshot()
 		h.Journal = new(keyspace.Journal)
 		for range rapid.IntRange(1, 12).Draw(rt, "within") {
-			h.DoArgs(draw(rt)...)
+			h.DoArgs(drawCommand(rt)...)
 		}
 		h.Engine.KS.Rollback(h.Journal)
 		if got := h.Snapshot(); got != before {
@@ -154,7 +154,7 @@ func TestRollback(t *testing.T) {
 }
 
 // draw returns a random writing command on a few keys.
-func draw(rt *rapid.T) []string {
+func drawCommand(rt *rapid.T) []string {
 	key := rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key")
 	val := rapid.SampledFrom([]string{"", "1", "-77", "text", strings.Repeat("x", 40), strings.Repeat("y", 5000), "1.5"}).Draw(rt, "value")
 	n := rapid.SampledFrom([]string{"0", "1", "3", "50", "4500"}).Draw(rt, "number")
@@ -218,7 +218,7 @@ func TestNoAllocations(t *testing.T) {
 	}
 }
 
-func TestIntegersAreKeptAsIntegers(t *testing.T) {
+func TestIntegerEncoding(t *testing.T) {
 	h := enginetest.New(t, str.Commands)
 	for _, text := range []string{"0", "-1", fmt.Sprint(math.MaxInt64), fmt.Sprint(math.MinInt64)} {
 		h.DoArgs("SET", "k", text)

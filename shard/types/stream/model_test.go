@@ -68,8 +68,8 @@ func TestNodesModel(t *testing.T) {
 		ks := keyspace.New(0, 1, 1)
 		defer ks.Close()
 		s := nodes{ks: ks}
-		most := rapid.IntRange(1, 20).Draw(t, "most")
-		full := func(entries, _ int) bool { return entries >= most }
+		maxEntries := rapid.IntRange(1, 20).Draw(t, "most")
+		full := func(entries, _ int) bool { return entries >= maxEntries }
 		model := map[ID]string{}
 		for range rapid.IntRange(0, 120).Draw(t, "steps") {
 			id := drawID(t)

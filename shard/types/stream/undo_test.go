@@ -52,8 +52,8 @@ func contents(h *enginetest.Harness) string {
 func TestRecordAndRollback(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
-		follower := shadow.New(&keyspace.Makers{keyspace.Stream: Maker()}, func(how string) { t.Fatal(how) })
-		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Recorder = follower })
+		replica := shadow.New(&keyspace.Makers{keyspace.Stream: Maker()}, func(how string) { t.Fatal(how) })
+		h := enginetest.New(outer, Commands, func(o *engine.Options) { o.Recorder = replica })
 		h.Config.StreamMaxEntries = rapid.IntRange(1, 9).Draw(t, "node")
 		step := func() {
 			args := drawCommand(t)
@@ -74,7 +74,7 @@ func TestRecordAndRollback(t *testing.T) {
 		}
 		h.Journal = nil
 		h.Engine.KS.Rollback(&j)
-		follower.Compare()
+		replica.Compare()
 		if got := contents(h); got != old {
 			t.Fatalf("rolled back to\n%.3000s\nfrom\n%.3000s", got, old)
 		}

@@ -22,7 +22,7 @@ type bench struct {
 func newBench(b *testing.B, argc ...string) *bench {
 	h := enginetest.New(b, zset.Commands)
 	h.Config.Notify = 0
-	args := line(argc...)
+	args := byteArgs(argc...)
 	info, errReply := h.Table.Resolve(args)
 	if errReply != "" {
 		b.Fatal(errReply)
@@ -64,8 +64,8 @@ func BenchmarkZaddFill(b *testing.B) {
 }
 
 // million fills the set with 1 M members, whose scores score tells.
-func (x *bench) million(score func(i int) int) {
-	args := line("ZADD", "z", "", "")
+func (x *bench) fillMillion(score func(i int) int) {
+	args := byteArgs("ZADD", "z", "", "")
 	for _, i := range rand.New(rand.NewPCG(2, 2)).Perm(1_000_000) {
 		args[2] = fmt.Appendf(args[2][:0], "%d", score(i))
 		args[3] = element(args[3], i)
@@ -75,7 +75,7 @@ func (x *bench) million(score func(i int) int) {
 
 func BenchmarkZaddSame(b *testing.B) {
 	x := newBench(b, "ZADD", "z", "0", "")
-	x.million(func(int) int { return 0 })
+	x.fillMillion(func(int) int { return 0 })
 	r := rand.New(rand.NewPCG(3, 3))
 	for b.Loop() {
 		x.req.Args[3] = element(x.req.Args[3], r.IntN(1_000_000))
@@ -85,7 +85,7 @@ func BenchmarkZaddSame(b *testing.B) {
 
 func BenchmarkZaddRescore(b *testing.B) {
 	x := newBench(b, "ZADD", "z", "0", "")
-	x.million(func(i int) int { return i })
+	x.fillMillion(func(i int) int { return i })
 	r := rand.New(rand.NewPCG(3, 3))
 	for b.Loop() {
 		x.req.Args[2] = fmt.Appendf(x.req.Args[2][:0], "%d", r.IntN(1_000_000))
@@ -105,7 +105,7 @@ func BenchmarkElement(b *testing.B) {
 
 func BenchmarkZrange10(b *testing.B) {
 	x := newBench(b, "ZRANGE", "z", "500000", "500009", "WITHSCORES")
-	x.million(func(i int) int { return i })
+	x.fillMillion(func(i int) int { return i })
 	for b.Loop() {
 		x.run()
 	}
@@ -113,7 +113,7 @@ func BenchmarkZrange10(b *testing.B) {
 
 func BenchmarkZrank(b *testing.B) {
 	x := newBench(b, "ZRANK", "z", "")
-	x.million(func(i int) int { return i })
+	x.fillMillion(func(i int) int { return i })
 	r := rand.New(rand.NewPCG(3, 3))
 	for b.Loop() {
 		x.req.Args[2] = element(x.req.Args[2], r.IntN(1_000_000))
@@ -127,7 +127,7 @@ func BenchmarkMemory(b *testing.B) {
 	x := newBench(b, "ZADD", "z", "0", "")
 	for b.Loop() {
 		x.h.Do("ZREMRANGEBYRANK z 0 -1")
-		x.million(func(int) int { return 0 })
+		x.fillMillion(func(int) int { return 0 })
 	}
 	b.ReportMetric(float64(x.h.Engine.KS.MemBytes(x.h.Record("z")))/1_000_000, "B/element")
 }

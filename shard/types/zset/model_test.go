@@ -95,7 +95,7 @@ func (m model) checkScores(t *rapid.T, z *ZSet, r scoreRange) {
 }
 
 // one makes a random change to z and to the model.
-func (m *model) one(t *rapid.T, cfg *engine.Config, z *ZSet) {
+func (m *model) step(t *rapid.T, cfg *engine.Config, z *ZSet) {
 	member := []byte(rapid.SampledFrom([]string{
 		"", "a", "b", "c", "12", "-3", "d", "e", "f", "g", "007", "a long member, too long for a listpack",
 	}).Draw(t, "member"))
@@ -139,12 +139,12 @@ func TestModel(t *testing.T) {
 		for range rapid.IntRange(1, 6).Draw(t, "rounds") {
 			var j keyspace.Journal
 			before, modelBefore := describe(z), slices.Clone(m)
-			undone := rapid.Bool().Draw(t, "undone")
-			if undone {
+			rollback := rapid.Bool().Draw(t, "undone")
+			if rollback {
 				ks.SetJournal(&j)
 			}
 			for range rapid.IntRange(1, 15).Draw(t, "changes") {
-				m.one(t, cfg, z)
+				m.step(t, cfg, z)
 				m.check(t, z)
 				if rapid.Bool().Draw(t, "stored") {
 					z.Store()
@@ -155,7 +155,7 @@ func TestModel(t *testing.T) {
 			z.Store()
 			low, high := float64(rapid.IntRange(-3, 3).Draw(t, "low")), float64(rapid.IntRange(-3, 3).Draw(t, "high"))
 			m.checkScores(t, z, scoreRange{low, high, rapid.Bool().Draw(t, "min open"), rapid.Bool().Draw(t, "max open")})
-			if !undone {
+			if !rollback {
 				continue
 			}
 			ks.SetJournal(nil)
@@ -179,15 +179,15 @@ func TestRanks(t *testing.T) {
 	for _, member := range []string{"a", "b", "c", "d"} {
 		z.Add(engine.DefaultConfig(), Position{}, []byte(member), 0)
 	}
-	const limit, least = 1<<63 - 1, -1 << 63
+	const limit, minInt = 1<<63 - 1, -1 << 63
 	for _, c := range []struct {
 		start, stop int64
 		reverse     bool
 		want        Window
 	}{
-		{0, -1, false, Window{0, 4}}, {least, limit, false, Window{0, 4}}, {1, 2, false, Window{1, 2}},
+		{0, -1, false, Window{0, 4}}, {minInt, limit, false, Window{0, 4}}, {1, 2, false, Window{1, 2}},
 		{0, 1, true, Window{2, 2}}, {-1, -1, true, Window{0, 1}}, {2, 1, false, Window{}}, {4, 9, false, Window{}},
-		{0, -5, false, Window{}}, {-100, 0, true, Window{3, 1}}, {0, least, true, Window{}}, {limit, limit, false, Window{}},
+		{0, -5, false, Window{}}, {-100, 0, true, Window{3, 1}}, {0, minInt, true, Window{}}, {limit, limit, false, Window{}},
 	} {
 		if got := z.rankWindow(c.start, c.stop, c.reverse); got != c.want {
 			t.Errorf("ranks %d to %d, reverse %t: %+v, want %+v", c.start, c.stop, c.reverse, got, c.want)

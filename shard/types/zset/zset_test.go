@@ -15,7 +15,7 @@ import (
 )
 
 // line splits a command line once, for runs that must not allocate.
-func line(argc ...string) (args [][]byte) {
+func byteArgs(argc ...string) (args [][]byte) {
 	for _, w := range argc {
 		args = append(args, []byte(w))
 	}
@@ -26,7 +26,7 @@ func line(argc ...string) (args [][]byte) {
 func encoding(h *enginetest.Harness, key string) string { return h.Engine.KS.Encoding(h.Record(key)) }
 
 // bothForms runs a test with small sets, and with every set in the large form.
-func bothForms(t *testing.T, f func(t *testing.T, h *enginetest.Harness)) {
+func bothEncodings(t *testing.T, f func(t *testing.T, h *enginetest.Harness)) {
 	for _, c := range []struct {
 		name    string
 		entries int
@@ -40,7 +40,7 @@ func bothForms(t *testing.T, f func(t *testing.T, h *enginetest.Harness)) {
 }
 
 func TestAdd(t *testing.T) {
-	bothForms(t, func(t *testing.T, h *enginetest.Harness) {
+	bothEncodings(t, func(t *testing.T, h *enginetest.Harness) {
 		h.Expect("ZADD z 1 a 2 b", ":2")
 		h.ExpectEvents("zadd z")
 		h.Expect("ZADD z 1 a", ":0")
@@ -72,7 +72,7 @@ func TestAdd(t *testing.T) {
 
 // A listpack has no negative zero, as in Redis.
 func TestZeroSign(t *testing.T) {
-	bothForms(t, func(t *testing.T, h *enginetest.Harness) {
+	bothEncodings(t, func(t *testing.T, h *enginetest.Harness) {
 		h.Expect("ZADD z INCR -0 m", "$2 -0")
 		want := "$2 -0"
 		if encoding(h, "z") == "listpack" {
@@ -87,7 +87,7 @@ func TestZeroSign(t *testing.T) {
 }
 
 func TestRemove(t *testing.T) {
-	bothForms(t, func(t *testing.T, h *enginetest.Harness) {
+	bothEncodings(t, func(t *testing.T, h *enginetest.Harness) {
 		h.Do("ZADD z 1 a 2 b 3 c 4 d 5 e")
 		h.Events = nil
 		h.Expect("ZREM z a a nothing", ":1")
@@ -114,7 +114,7 @@ func TestRemove(t *testing.T) {
 
 func TestEncoding(t *testing.T) {
 	h := enginetest.New(t, zset.Commands)
-	is := func(want string) {
+	expectEncoding := func(want string) {
 		t.Helper()
 		if got := encoding(h, "z"); got != want {
 			t.Errorf("%s elements: encoding %s, want %s", h.Do("ZCARD z"), got, want)
@@ -123,16 +123,16 @@ func TestEncoding(t *testing.T) {
 	for i := range 128 {
 		h.Do(fmt.Sprintf("ZADD z %d m%d", i, i))
 	}
-	is("listpack")
+	expectEncoding("listpack")
 	h.Do("ZADD z 128 m128")
-	is("skiplist")
+	expectEncoding("skiplist")
 	h.Expect("ZREMRANGEBYRANK z 1 -1", ":128")
-	is("skiplist")
+	expectEncoding("skiplist")
 	h.Do("ZREM z m0")
 	h.Do("ZADD z 1 " + strings.Repeat("x", 64))
-	is("listpack")
+	expectEncoding("listpack")
 	h.Do("ZADD z 1 " + strings.Repeat("x", 65))
-	is("skiplist")
+	expectEncoding("skiplist")
 	h.Expect("ZCARD z", ":2")
 }
 
@@ -188,7 +188,7 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-func TestScanMeetsAll(t *testing.T) {
+func TestScanReturnsAllMembers(t *testing.T) {
 	h := enginetest.New(t, zset.Commands)
 	for i := range 3000 {
 		h.Do(fmt.Sprintf("ZADD z %d.5 m%d", i, i))
@@ -220,14 +220,14 @@ func TestScanMeetsAll(t *testing.T) {
 }
 
 func TestRandmember(t *testing.T) {
-	bothForms(t, func(t *testing.T, h *enginetest.Harness) {
+	bothEncodings(t, func(t *testing.T, h *enginetest.Harness) {
 		h.Expect("ZRANDMEMBER z", "$-1")
 		h.Expect("ZRANDMEMBER z 3", "*0")
 		for i := range 20 {
 			h.Do(fmt.Sprintf("ZADD z %d m%02d", i, i))
 		}
 		for count := range 20 {
-			met := map[string]bool{}
+			seen := map[string]bool{}
 			for range 40 {
 				argc := strings.Fields(h.Do(fmt.Sprintf("ZRANDMEMBER z %d", count)))
 				got := argc[1:]
@@ -239,11 +239,11 @@ func TestRandmember(t *testing.T) {
 					t.Fatalf("%d elements asked for, some twice: %q", count, got)
 				}
 				for _, m := range got[count:] {
-					met[m] = true
+					seen[m] = true
 				}
 			}
-			if count >= 3 && len(met) != 20 {
-				t.Errorf("%d at a time meet %d of 20", count, len(met))
+			if count >= 3 && len(seen) != 20 {
+				t.Errorf("%d at a time meet %d of 20", count, len(seen))
 			}
 		}
 		if got := strings.Count(h.Do("ZRANDMEMBER z -50 WITHSCORES"), "$"); got != 100 {
@@ -262,17 +262,17 @@ func TestRandmember(t *testing.T) {
 }
 
 func TestNoAllocation(t *testing.T) {
-	bothForms(t, func(t *testing.T, h *enginetest.Harness) {
+	bothEncodings(t, func(t *testing.T, h *enginetest.Harness) {
 		h.Config.Notify = 0
 		for i := range 100 {
 			h.Do(fmt.Sprintf("ZADD z %d member:%d", i, i))
 		}
 		for _, args := range [][][]byte{
-			line("ZADD", "z", "5", "member:5"), line("ZADD", "z", "INCR", "3", "member:7"), line("ZADD", "z", "1", "member:1", "2", "member:2"),
-			line("ZINCRBY", "z", "1", "member:9"), line("ZSCORE", "z", "member:5"), line("ZMSCORE", "z", "member:5", "member:6"),
-			line("ZRANK", "z", "member:5"), line("ZREVRANK", "z", "member:6"), line("ZCARD", "z"), line("ZREM", "z", "none"),
-			line("ZRANGE", "z", "10", "20", "WITHSCORES"), line("ZRANGE", "z", "20", "10", "BYSCORE", "REV", "LIMIT", "1", "5"),
-			line("ZCOUNT", "z", "(3", "9"), line("ZREMRANGEBYSCORE", "z", "3000", "4000"), line("ZREVRANGE", "z", "0", "3"),
+			byteArgs("ZADD", "z", "5", "member:5"), byteArgs("ZADD", "z", "INCR", "3", "member:7"), byteArgs("ZADD", "z", "1", "member:1", "2", "member:2"),
+			byteArgs("ZINCRBY", "z", "1", "member:9"), byteArgs("ZSCORE", "z", "member:5"), byteArgs("ZMSCORE", "z", "member:5", "member:6"),
+			byteArgs("ZRANK", "z", "member:5"), byteArgs("ZREVRANK", "z", "member:6"), byteArgs("ZCARD", "z"), byteArgs("ZREM", "z", "none"),
+			byteArgs("ZRANGE", "z", "10", "20", "WITHSCORES"), byteArgs("ZRANGE", "z", "20", "10", "BYSCORE", "REV", "LIMIT", "1", "5"),
+			byteArgs("ZCOUNT", "z", "(3", "9"), byteArgs("ZREMRANGEBYSCORE", "z", "3000", "4000"), byteArgs("ZREVRANGE", "z", "0", "3"),
 		} {
 			h.Raw(args)
 			if got := testing.AllocsPerRun(50, func() { h.Raw(args) }); got != 0 {
