@@ -19,8 +19,8 @@ var bitopSpec = command.Spec{
 	Number:     7,
 	Group:      command.GroupBitmap,
 	Since:      "2.6.0",
-	Summary:    "Combines strings bit by bit (AND, OR, XOR, NOT) into a key",
-	Complexity: "O(N), N the bytes of the longest string",
+	Summary:    "Computes the bitwise AND, OR, XOR or NOT of strings and stores the result",
+	Complexity: "O(N), where N is the length of the longest string",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatBitmap,
@@ -38,14 +38,14 @@ var bitopSpec = command.Spec{
 
 const errBitopNot reply.Error = "ERR BITOP NOT must be called with a single source key."
 
-// bitFold joins one more source to the result so far, which is as long as the
-// longest source; what a source lacks counts as zeros.
+// bitFold combines one more source into result, which is as long as the longest source. A shorter source is treated as
+// if it were padded with zeros.
 type bitFold func(result, source []byte)
 
-// foldBlock is how many bytes of the result are made at a time, so that they stay in the processor's first cache.
+// foldBlock is the number of result bytes computed at a time, chosen so that they stay in the L1 cache.
 const foldBlock = 4 << 10
 
-// all makes the result of all sources, which it reorders.
+// apply folds all sources into result. It reorders sources.
 func (fold bitFold) apply(result []byte, sources [][]byte) {
 	slices.SortFunc(sources, func(a, b []byte) int { return len(b) - len(a) })
 	for from := 0; from < len(result); from += foldBlock {
@@ -93,7 +93,8 @@ func bitop(t *saga.Tx) {
 		return
 	}
 	var result []byte
-	if longest < data.MinExtentSize || t.Mode().Coordinated() { // by messages it is stored after this function has returned
+	// A coordinated saga stores the result after this function returns.
+	if longest < data.MinExtentSize || t.Mode().Coordinated() {
 		result = make([]byte, longest)
 	} else {
 		extent := data.NewExtent(longest)
@@ -110,11 +111,11 @@ func bitop(t *saga.Tx) {
 	t.Out.Int(int64(longest))
 }
 
-// bytesAsElement is how many bytes are combined in the time in which a set stores an element.
+// bytesPerElementCost is the number of bytes that can be combined in the time it takes to store one set element.
 const bytesPerElementCost = 1 << 10
 
-// readSources returns the strings of the keys and the length of the longest,
-// or writes the error of the first key that holds another type.
+// readSources returns the string value of each key and the length of the longest. If a key holds another type, it
+// writes the error for the first such key.
 func readSources(t *saga.Tx, keys [][]byte) (sources [][]byte, longest int, ok bool) {
 	text := t.Find("~text")
 	steps := t.Steps(len(keys))

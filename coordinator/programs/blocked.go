@@ -5,8 +5,9 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// firstFilled returns the first of keys that holds elements, as the command size tells; nil: none does. It is an error if one
-// before it holds another type: that is written, and refused is true. Where steps travel, all are looked at in one round.
+// firstNonEmpty returns the first key for which the command sizeCmd reports any elements, or nil if there is none. If
+// an earlier key holds another type, it writes the error and sets failed. When steps may run on other nodes, all keys
+// are checked in one round.
 func firstNonEmpty(t *saga.Tx, keys [][]byte, sizeCmd string) (key []byte, failed bool) {
 	cmd, perRound := t.Find(sizeCmd), 1
 	if t.Mode().Coordinated() {
@@ -33,8 +34,9 @@ func firstNonEmpty(t *saga.Tx, keys [][]byte, sizeCmd string) (key []byte, faile
 	return nil, false
 }
 
-// passesOver removes the reply since start if it is an error of a call that runs again after it was
-// blocked: the key has another type, and the call waits on. It tells whether it did so.
+// discardWrongType removes the reply written since start if it is an error and the call is being retried after
+// blocking. The error means that the key now holds another type, so the call keeps waiting. It reports whether it
+// removed the reply.
 func discardWrongType(t *saga.Tx, start int) bool {
 	if !t.Call.Resumed || t.Out.Buf[start] != '-' {
 		return false

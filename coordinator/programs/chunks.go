@@ -8,10 +8,11 @@ import (
 	"github.com/troupedb/troupe/shard/types/sort"
 )
 
-// sliceBytes is about how many bytes a step handles at most, if elements are long.
+// maxChunkBytes is the approximate limit on the bytes that one step handles. It matters only for long elements.
 const maxChunkBytes = 1 << 20
 
-// brief is Ask with a reply that is valid until the next step, so that the memory of many does not add up.
+// runTransient runs one step and returns a reply that is valid only until the next step, so that the replies of many
+// steps do not accumulate in memory.
 func runTransient(t *saga.Tx, name string, args ...[]byte) []byte {
 	from := t.Mark()
 	resp := t.DoOne(t.Find(name), args...)
@@ -19,7 +20,8 @@ func runTransient(t *saga.Tx, name string, args ...[]byte) []byte {
 	return resp
 }
 
-// readSlices calls f with the elements of a list, set or sorted set, which are bulk strings, n at a time.
+// readChunks reads a list, set or sorted set in chunks. It calls f with each chunk of n elements, encoded as bulk
+// strings.
 func readChunks(t *saga.Tx, key []byte, f func(n int, elements []byte)) {
 	limit := num.AppendInt(nil, int64(t.Env().Slices.PerStep))
 	for next, all := uint64(0), []byte("-1"); ; {
@@ -37,14 +39,14 @@ func readChunks(t *saga.Tx, key []byte, f func(n int, elements []byte)) {
 
 var zero = []byte("0")
 
-// readSet returns the members of a set, of which there are n.
+// readSet reads a set of n members in chunks.
 func readSet(t *saga.Tx, key []byte, n int) set.Members {
 	all := set.NewBuilder(make([]byte, 0, n*typicalMemberBytes), n)
 	readChunks(t, key, func(n int, members []byte) { all.AddAll(n, members) })
 	return all.End('*')
 }
 
-// filterSlices returns those of members that filter, a step of package set, leaves at the set.
+// filterInChunks is the chunked form of setInput.filter for the set at key.
 func filterInChunks(t *saga.Tx, filter string, key []byte, members set.Members) set.Members {
 	left := set.NewBuilder(nil, members.Parse().Left)
 	members.EachChunk(t.Env().Slices.PerStep, maxChunkBytes, func(chunk set.Members) {
@@ -54,7 +56,7 @@ func filterInChunks(t *saga.Tx, filter string, key []byte, members set.Members) 
 	return left.End('*')
 }
 
-// slices calls f with the members of the set, slice by slice. f keeps none of them.
+// eachChunk calls f with the members of the set, one chunk at a time. f must not retain a chunk.
 func (in *setInput) eachChunk(t *saga.Tx, f func(set.Members)) {
 	if in.members != nil {
 		in.members.EachChunk(t.Env().Slices.PerStep, maxChunkBytes, f)
@@ -69,7 +71,7 @@ func (in *setInput) eachChunk(t *saga.Tx, f func(set.Members)) {
 	})
 }
 
-// slicedSet is a set that is stored slice by slice.
+// chunkedSetWriter stores a set one chunk at a time.
 type chunkedSetWriter struct {
 	t       *saga.Tx
 	key     []byte

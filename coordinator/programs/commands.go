@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// Commands are all commands that span shards.
+// Commands returns all commands that can span shards.
 func Commands() []saga.Command {
 	return slices.Concat(
 		saga.Commands(),
@@ -26,7 +26,7 @@ func Commands() []saga.Command {
 	)
 }
 
-// always is Command.Shares of programs that only read.
+// alwaysShared is the lock-sharing predicate for programs that only read.
 func alwaysShared([][]byte) bool { return true }
 
 // holdReplyForSave makes the reply to FLUSHALL wait until the snapshot files no longer hold the deleted keys.
@@ -38,7 +38,7 @@ func holdReplyForSave(t *saga.Tx) {
 	}
 }
 
-// emptied tells clients, once the saga is committed, that databases were emptied or exchanged.
+// notifyFlushed notifies clients, after the saga commits, that databases were flushed or swapped.
 func notifyFlushed(t *saga.Tx) {
 	if f := t.Env().InvalidateAll; f != nil {
 		t.Defer(f)

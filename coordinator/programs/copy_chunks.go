@@ -6,17 +6,18 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Copies of large collections in slices, see Slices.
+// This file copies large collections in chunks. See saga.SliceLimits.
 
-// imageOf returns the step that asks for the value of a key, as ~put takes it. A large collection only replies with its size.
+// imageStep returns the step that reads a key's value in the form that ~put accepts. For a large collection the step
+// returns only the number of elements.
 func imageStep(t *saga.Tx, key []byte) saga.Step {
 	return saga.Step{Cmd: t.Find("~fewimage"), Args: [][]byte{nil, key, num.AppendInt(nil, int64(t.Env().Slices.MaxInline))}, Key: 1}
 }
 
-// copied is the value of a key, for another one.
+// copySource is the source value of a COPY or RENAME.
 type copySource struct {
 	exists bool
-	image  []byte // nil: it is large, and stays where it is
+	image  []byte // nil if the value is large and must be copied in chunks
 }
 
 func parseCopySource(t *saga.Tx, resp []byte) copySource {
@@ -28,7 +29,7 @@ func parseCopySource(t *saga.Tx, resp []byte) copySource {
 	return copySource{exists: v.Bulk != nil, image: v.Bulk}
 }
 
-// putSlices gives the large value of a key to another one, in a database.
+// copyInChunks copies the large value at from to the key to in database db.
 func copyInChunks(t *saga.Tx, from []byte, db int, to []byte, event string) {
 	selected := t.DB
 	defer func() { t.DB = selected }()

@@ -1,5 +1,7 @@
-// Package programs has the commands on data that span shards: MGET, RENAME, set algebra, SORT, SCAN, pops that block, and so on.
+// Package programs implements the data commands that can span shards, such as MGET, RENAME, set algebra, SORT, SCAN and
+// the blocking pops.
 //
-// Each is a row and a saga.Program: straight code that runs steps at shards and writes one reply. Package saga makes it atomic,
-// and nothing here knows of locks, messages or nodes.
+// Each command consists of a command.Spec and a saga.Program. A program is sequential code that runs steps on shards
+// and writes one reply. Package saga makes it atomic, so programs do not deal with locks, messages or nodes themselves.
+// Large values are processed in chunks, so that no single step keeps a shard busy for long; see saga.SliceLimits.
 package programs

@@ -26,8 +26,8 @@ var dumpSpec = command.Spec{
 	Number:     322,
 	Group:      command.GroupGeneric,
 	Since:      "2.6.0",
-	Summary:    "Replies with a value as bytes that RESTORE takes",
-	Complexity: "O(N), N the bytes of the value",
+	Summary:    "Serializes a value into a payload for RESTORE",
+	Complexity: "O(N), where N is the size of the value in bytes",
 	Arity:      2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatKeyspace,
@@ -43,7 +43,7 @@ var restoreAskingSpec = func() command.Spec {
 	r := restoreSpec
 	r.Name, r.Number, r.Group, r.Since, r.Flags = "restore-asking", 324, command.GroupServer, "3.0.0", r.Flags|command.Asking
 	r.SysCmd = true
-	r.Summary = "RESTORE as MIGRATE sends it to another node of a Redis Cluster"
+	r.Summary = "Variant of RESTORE that MIGRATE sends between Redis Cluster nodes"
 	return r
 }()
 
@@ -56,8 +56,8 @@ func dumpKey(t *saga.Tx) {
 	t.Out.Bulk(payload)
 }
 
-// dumped returns the payload of a key's value, and for how many milliseconds it lives, 0: for ever. A value that is
-// large enough to have several parts leaves the event loop.
+// dumpPayload returns the DUMP payload of a key and its TTL in milliseconds, or 0 if the key does not expire. If the
+// value takes more than one chunk, the program moves off the event loop.
 func dumpPayload(t *saga.Tx, key []byte) (payload []byte, ttl int64, exists bool) {
 	from := t.Mark()
 	for cursor := int64(0); ; {
@@ -70,7 +70,7 @@ func dumpPayload(t *saga.Tx, key []byte) (payload []byte, ttl int64, exists bool
 			return rdb.AppendFooter(payload), int64(binary.LittleEndian.Uint64(v.Bulk[8:])), true
 		}
 		t.Mode().LeaveLoop()
-		t.DropReplies(from) // the payload has the part
+		t.DropReplies(from) // the chunk has been copied into payload
 	}
 }
 
@@ -79,8 +79,8 @@ var restoreSpec = command.Spec{
 	Number:     323,
 	Group:      command.GroupGeneric,
 	Since:      "2.6.0",
-	Summary:    "Makes a key of the bytes that DUMP has replied with",
-	Complexity: "O(N), N the bytes of the value; for a sorted set also O(M*log(M)), M its elements",
+	Summary:    "Recreates a key from a DUMP payload",
+	Complexity: "O(N), where N is the size of the value in bytes, plus O(M*log(M)) for a sorted set of M members",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatKeyspace | command.CatDangerous,
@@ -112,7 +112,7 @@ const (
 	errTooLarge reply.Error = "OOM command not allowed when used memory > 'maxmemory'."
 )
 
-// restoreLoop is from how many bytes on a payload leaves the event loop.
+// maxInlinePayload is the payload size in bytes above which RESTORE moves off the event loop.
 const maxInlinePayload = 128 << 10
 
 func restore(t *saga.Tx) {
@@ -172,13 +172,13 @@ func restore(t *saga.Tx) {
 	}
 }
 
-// readOnce reads the payload. If it has several parts it keeps none of them, as it may stand for far more bytes than
-// it has.
+// validatePayload decodes the payload and counts its chunks. It returns usable operations only if there is a single
+// chunk, because a payload may expand to far more than its own size.
 func validatePayload(t *saga.Tx, entry *keyspace.Entry) (first []byte, parts int, err error) {
 	err = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), restoreLimit(t), false, func(ops []byte) []byte {
 		first = ops
 		if parts++; parts == 2 {
-			t.Mode().LeaveLoop() // a short payload can stand for a large value
+			t.Mode().LeaveLoop() // a short payload can expand to a large value
 		}
 		return ops
 	})
@@ -192,7 +192,7 @@ const (
 	restoreSlack  = 1 << 20
 )
 
-// restoreLimit returns how many bytes of memory the restored value may take, or 0 if there is no limit.
+// restoreLimit returns the number of bytes of memory that the restored value may use, or 0 if there is no limit.
 func restoreLimit(t *saga.Tx) int64 {
 	cfg := t.Env().Config.Load()
 	available := cfg.MaxMemory
@@ -205,7 +205,7 @@ func restoreLimit(t *saga.Tx) int64 {
 	return max(available, restoreGrowth*int64(len(t.Args[3]))+restoreSlack)
 }
 
-// loadParts gives the key a value that has several parts. The payload has no error.
+// loadParts stores a value that consists of several chunks. The payload must already have been validated.
 func loadParts(t *saga.Tx, entry *keyspace.Entry, parts int, last [][]byte) {
 	_ = rdb.ReadPayload(t.Args[3], entry, t.Env().Config.Load(), 0, true, func(ops []byte) []byte {
 		args := [][]byte{nil, entry.Name, ops}
@@ -219,10 +219,10 @@ func loadParts(t *saga.Tx, entry *keyspace.Entry, parts int, last [][]byte) {
 
 type restoreOptions struct {
 	replace, absolute bool
-	idle, frequency   int64 // -1: not given
+	idle, frequency   int64 // -1 if not given
 }
 
-// use returns the last argument of ~load.
+// accessInfo returns the access argument of ~load: the frequency under an LFU policy, and the idle time otherwise.
 func (o *restoreOptions) accessInfo(t *saga.Tx) int64 {
 	if t.Env().Config.Load().LFU {
 		return o.frequency

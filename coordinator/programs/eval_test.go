@@ -7,11 +7,10 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// transfer is the script of the load named EVAL: it changes two keys.
+// transfer is the script that the EVAL benchmark workload runs. It modifies two keys.
 const transfer = "redis.call('DECRBY',KEYS[1],1) return redis.call('INCRBY',KEYS[2],1)"
 
-// benchTransfers returns calls of transfer, by its text or its SHA1, whose keys lie
-// on many shards.
+// benchTransfers returns calls that invoke transfer by source or by SHA1 digest, with keys spread over many shards.
 func benchTransfers(n *localNode, command, script string, count int) []*saga.Call {
 	calls := make([]*saga.Call, count)
 	for i := range calls {
@@ -41,7 +40,7 @@ func BenchmarkTransfer(b *testing.B) {
 				c := calls[i%len(calls)]
 				c.Out.Buf = c.Out.Buf[:0]
 				if !n.runner.Inline(c) {
-					b.Fatal("not inline")
+					b.Fatal("call did not run inline")
 				}
 			}
 		})

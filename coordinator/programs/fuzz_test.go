@@ -9,15 +9,14 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// maxFuzzedLines bounds the commands of one input, so that no input takes long.
+// maxFuzzedLines limits the number of commands in one input, so that every input runs quickly.
 const maxFuzzedLines = 16
 
-// FuzzArguments sends any words to any command that touches keys: each must
-// answer exactly one well-formed reply and never panic, whatever the state that
-// the commands before it have left. An input is lines of words parted by spaces;
-// the command is the first word, or if it is none, one drawn by its bytes.
+// FuzzArguments sends arbitrary arguments to the commands that access keys. Each command must produce exactly one
+// well-formed reply and must not panic, regardless of the state that earlier commands left behind. An input consists of
+// lines of space-separated arguments. If the first argument is not a command name, its bytes select a command.
 //
-//	go test -fuzz FuzzArguments ./coordinator/saga
+//	go test -fuzz FuzzArguments ./coordinator/programs
 func FuzzArguments(f *testing.F) {
 	for _, seed := range []string{
 		"SET k v EX 9223372036854775807\nGETRANGE k -9223372036854775808 9223372036854775807",
@@ -58,7 +57,8 @@ func FuzzArguments(f *testing.F) {
 	})
 }
 
-// oneReply runs a command, if a gateway would, and checks the form of its reply.
+// checkSingleReply runs a command, unless a gateway would reject it or handle it locally, and checks that it produces
+// exactly one well-formed reply.
 func (n *localNode) checkSingleReply(t *testing.T, args [][]byte) {
 	info, failed := n.env.Table.Resolve(args)
 	if failed != "" || info.Route == command.RouteLocal {
@@ -71,13 +71,13 @@ func (n *localNode) checkSingleReply(t *testing.T, args [][]byte) {
 		} else {
 			call := &saga.Call{Cmd: info, Args: args, Now: n.now, Out: out, Local: localConn{}}
 			if !n.runner.Inline(call) {
-				return // a script that takes long, which goes by messages
+				return // a long-running script, which needs a coordinator
 			}
 		}
 		rest := out.Buf
 		for pending := 1; pending > 0; pending-- {
 			if len(rest) == 0 {
-				t.Fatalf("%q: a reply ends early: %q", args, out.Buf)
+				t.Fatalf("%q: truncated reply: %q", args, out.Buf)
 			}
 			var v reply.Value
 			if v, rest = reply.Parse(rest); v.Len > 0 {

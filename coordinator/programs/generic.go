@@ -31,8 +31,8 @@ var delSpec = command.Spec{
 	Number:     75,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "Removes keys",
-	Complexity: "O(N), N the keys; for a key that holds a collection, its number of elements counts",
+	Summary:    "Deletes keys",
+	Complexity: "O(N), where N is the number of keys; a collection costs time proportional to its size",
 	Arity:      -2,
 	Flags:      command.Write,
 	ACL:        command.CatKeyspace,
@@ -51,8 +51,8 @@ var unlinkSpec = command.Spec{
 	Number:     230,
 	Group:      command.GroupGeneric,
 	Since:      "4.0.0",
-	Summary:    "Removes keys, and frees their memory later",
-	Complexity: "O(1) a key, and O(N) elsewhere to free its N allocations",
+	Summary:    "Deletes keys and frees their memory in the background",
+	Complexity: "O(1) per key, plus O(N) in the background to free its N allocations",
 	Arity:      -2,
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatKeyspace,
@@ -71,8 +71,8 @@ var existsSpec = command.Spec{
 	Number:     83,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "How many of the named keys are there",
-	Complexity: "O(N), N the keys",
+	Summary:    "Returns how many of the given keys exist",
+	Complexity: "O(N), where N is the number of keys",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Fast,
 	ACL:        command.CatKeyspace,
@@ -85,7 +85,7 @@ var existsSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "3.0.3", What: "Takes several keys."},
+		{Since: "3.0.3", What: "Takes multiple keys."},
 	},
 }
 
@@ -94,8 +94,8 @@ var touchSpec = command.Spec{
 	Number:     219,
 	Group:      command.GroupGeneric,
 	Since:      "3.2.1",
-	Summary:    "Marks keys as used now, and counts those that are there",
-	Complexity: "O(N), N the keys",
+	Summary:    "Updates the last access time of keys and returns how many exist",
+	Complexity: "O(N), where N is the number of keys",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Fast,
 	ACL:        command.CatKeyspace,
@@ -109,7 +109,7 @@ var touchSpec = command.Spec{
 	},
 }
 
-// sumOver adds up what a step replies at each key.
+// sumPlan returns a plan that runs step on every key and replies with the sum of the results.
 func sumPlan(step string) *saga.Plan {
 	return &saga.Plan{
 		SingleKey: step,
@@ -131,7 +131,7 @@ var renameSpec = command.Spec{
 	Number:     170,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "Gives a key another name, over what stood there",
+	Summary:    "Renames a key, overwriting the destination if it exists",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write,
@@ -152,7 +152,7 @@ var renamenxSpec = command.Spec{
 	Number:     171,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "Gives a key another name if that one is free",
+	Summary:    "Renames a key unless the destination exists",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write | command.Fast,
@@ -167,7 +167,7 @@ var renamenxSpec = command.Spec{
 		{Name: "newkey", Type: command.ArgKey, KeySpec: 1},
 	},
 	History: []command.Change{
-		{Since: "3.2.0", What: "Both names may be the same."},
+		{Since: "3.2.0", What: "The source and the destination may be the same key."},
 	},
 }
 
@@ -199,7 +199,8 @@ func renameKey(t *saga.Tx, nx bool) {
 		steps := t.Steps(2)
 		steps[0] = saga.Step{Cmd: t.Find("~exists"), Args: [][]byte{engine.InternalLookup, to}, Key: 1}
 		steps[1] = saga.Step{Cmd: t.Find("~rename"), Args: args, Key: 1}
-		if !t.Nested { // else a script may not have declared the new name, which comes into the saga by a step on it
+		// A script may not have declared the new name, so it needs the first step to add that key to the saga.
+		if !t.Nested {
 			steps = steps[1:]
 		}
 		t.Do(steps)
@@ -233,16 +234,17 @@ func renameKey(t *saga.Tx, nx bool) {
 	renamed(true)
 }
 
-// present tells whether a key is there, without counting that as an access.
+// keyExists reports whether a key exists, without counting the check as an access.
 func keyExists(t *saga.Tx, key []byte) bool {
 	v, _ := reply.Parse(t.DoOne(t.Find("~exists"), engine.InternalLookup, key))
 	return v.Int == 1
 }
 
-// readCopy returns the value at from. With look it also tells whether the key to is there, in the database db, and then the
-// value may be missing.
+// readCopySource returns the value at from. With checkDest it also reports whether the key to exists in database db, in
+// which case the returned value may have no image.
 func readCopySource(t *saga.Tx, from []byte, db int, to []byte, checkDest bool) (value copySource, destExists bool) {
-	if db != t.DB || checkDest && !t.Mode().Coordinated() { // an image costs its value's size, unless it saves a round
+	// Reading the image up front is worth its cost only if it saves a round trip.
+	if db != t.DB || checkDest && !t.Mode().Coordinated() {
 		if !keyExists(t, from) {
 			return copySource{}, false
 		}
@@ -265,8 +267,7 @@ func readCopySource(t *saga.Tx, from []byte, db int, to []byte, checkDest bool) 
 	return parseCopySource(t, steps[0].Reply), false
 }
 
-// presentIn is present for another database; it brings the key there into the
-// saga.
+// keyExistsIn is like keyExists for database db. It also adds the key in that database to the saga.
 func keyExistsIn(t *saga.Tx, db int, key []byte) bool {
 	selected := t.DB
 	t.DB = db
@@ -311,7 +312,7 @@ func move(t *saga.Tx) {
 
 const errIntRange reply.Error = "ERR value is out of range, value must between -2147483648 and 2147483647"
 
-// databaseArg reads the number of a database, or writes the error.
+// databaseArg parses a database index. On failure it writes the error reply.
 func databaseArg(t *saga.Tx, arg []byte) (db int, ok bool) {
 	n, ok := num.ParseInt(arg)
 	switch {
@@ -332,8 +333,8 @@ var copySpec = command.Spec{
 	Number:     70,
 	Group:      command.GroupGeneric,
 	Since:      "6.2.0",
-	Summary:    "Writes a copy of a value under another key",
-	Complexity: "O(N) at worst for a collection, N its elements; O(1) for a string",
+	Summary:    "Copies a value to another key",
+	Complexity: "O(1) for a string; up to O(N) for a collection of N elements",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatKeyspace,
@@ -381,10 +382,10 @@ func copyKey(t *saga.Tx) {
 	t.Out.Int(1)
 }
 
-// copyToDB is the least number of words of a COPY to another database.
+// minArgsWithDB is the smallest number of arguments of a COPY that has the DB option.
 const minArgsWithDB = 5
 
-// parseCopy reads [DB <n>] [REPLACE].
+// parseCopy parses the options [DB <n>] [REPLACE].
 func parseCopy(t *saga.Tx) (db int, replace, ok bool) {
 	db = t.DB
 	for i := 3; i < len(t.Args); i++ {

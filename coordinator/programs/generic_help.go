@@ -2,7 +2,7 @@ package programs
 
 import "github.com/troupedb/troupe/coordinator/saga"
 
-// The texts are Redis's, as clients show them to people.
+// The help texts follow Redis's, because clients display them to users.
 
 func objectHelp(t *saga.Tx) {
 	writeHelp(t, []string{
@@ -28,16 +28,16 @@ func memoryHelp(t *saga.Tx) {
 	writeHelp(t, []string{
 		"MEMORY <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
 		"DOCTOR",
-		"    Says what is wrong with this node's memory.",
+		"    Report memory problems on this node.",
 		"MALLOC-STATS",
-		"    Figures of the allocator.",
+		"    Return allocator statistics.",
 		"PURGE",
-		"    Gives free memory back to the system, on all nodes.",
+		"    Release unused memory to the operating system on all nodes.",
 		"STATS",
-		"    What takes memory on this node.",
+		"    Return a breakdown of this node's memory usage.",
 		"USAGE <key> [SAMPLES <count>]",
 		"    Return memory in bytes used by <key> and its value. Nothing is sampled:",
-		"    values know their size.",
+		"    the size of every value is tracked.",
 		"HELP",
 		"    Prints this help.",
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// The programs over all shards.
+// broadcastCommands are the commands that run on all shards.
 var broadcastCommands = []saga.Command{
 	{Spec: &dbsizeSpec, Run: dbsize, FastPath: dbsizeFastPath},
 	{Spec: &flushallSpec, Run: flush("~flushall")},
@@ -26,7 +26,7 @@ var broadcastCommands = []saga.Command{
 	{Spec: &swapdbSpec, Run: swapdb},
 }
 
-// doAll runs one step on every shard that the command is about.
+// runOnAllShards runs one step on every shard that the command applies to.
 func runOnAllShards(t *saga.Tx, name string, args ...[]byte) []saga.Step {
 	cmd := t.Find(name)
 	args = append([][]byte{nil}, args...)
@@ -45,7 +45,7 @@ var dbsizeSpec = command.Spec{
 	Number:     71,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "How many keys the database holds",
+	Summary:    "Returns the number of keys in the current database",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.ReadOnly | command.Fast,
@@ -56,7 +56,8 @@ var dbsizeSpec = command.Spec{
 	Merge:      command.MergeSum,
 }
 
-// glanceSize is DBSIZE on a node that has all shards, while no key comes or goes.
+// dbsizeFastPath answers DBSIZE without a saga. It succeeds only if this node holds all shards and no key is being
+// added or removed.
 func dbsizeFastPath(e *saga.Env, call *saga.Call) bool {
 	n, ok := e.Tally.Keys(call.DB, len(e.Shards))
 	if ok {
@@ -75,7 +76,7 @@ func dbsize(t *saga.Tx) {
 	t.Out.Int(total)
 }
 
-// keysIn returns how many keys of the database these shards have.
+// countKeysIn returns the number of keys that the given shards hold in database db.
 func countKeysIn(shards []*shard.Handle, db int) (n int) {
 	for _, h := range shards {
 		n += h.Engine.KS.Len(db)
@@ -83,8 +84,8 @@ func countKeysIn(shards []*shard.Handle, db int) (n int) {
 	return n
 }
 
-// census returns how many keys of the database each shard has, by its number, the sum,
-// and a random number from 0 to 2^63-1.
+// shardKeyCounts returns the number of keys in the current database on each shard, indexed by shard, together with
+// their sum and a random number in [0, 2^63).
 func shardKeyCounts(t *saga.Tx) (keys []int64, total, random int64) {
 	steps := runOnAllShards(t, "~census")
 	keys = make([]int64, t.Shards())
@@ -104,8 +105,8 @@ var flushdbSpec = command.Spec{
 	Number:     88,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Empties the database",
-	Complexity: "O(N), N the keys of the database",
+	Summary:    "Deletes all keys in the current database",
+	Complexity: "O(N), where N is the number of keys in the database",
 	Arity:      -1,
 	Flags:      command.Write,
 	ACL:        command.CatKeyspace | command.CatDangerous,
@@ -130,8 +131,8 @@ var flushallSpec = command.Spec{
 	Number:     87,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Empties all databases",
-	Complexity: "O(N), N the keys of all databases",
+	Summary:    "Deletes all keys in all databases",
+	Complexity: "O(N), where N is the number of keys in all databases",
 	Arity:      -1,
 	Flags:      command.Write,
 	ACL:        command.CatKeyspace | command.CatDangerous,
@@ -151,8 +152,8 @@ var flushallSpec = command.Spec{
 	},
 }
 
-// flush is the program of FLUSHDB and FLUSHALL. Memory is always freed piece by
-// piece afterwards, so ASYNC and SYNC are one.
+// flush returns the program for FLUSHDB or FLUSHALL. ASYNC and SYNC behave the same, because memory is always freed
+// incrementally afterwards.
 func flush(step string) saga.Program {
 	return func(t *saga.Tx) {
 		if len(t.Args) > 2 || len(t.Args) == 2 && !engine.IsKeyword(t.Args[1], "ASYNC") && !engine.IsKeyword(t.Args[1], "SYNC") {
@@ -171,8 +172,8 @@ var swapdbSpec = command.Spec{
 	Number:     217,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "Exchanges two databases",
-	Complexity: "O(N), N the clients that watch or wait for keys of the two",
+	Summary:    "Swaps the contents of two databases",
+	Complexity: "O(N), where N is the number of clients that watch or are blocked on keys in either database",
 	Arity:      3,
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatKeyspace | command.CatDangerous,
@@ -214,8 +215,8 @@ var keysSpec = command.Spec{
 	Number:     120,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "All keys that match a glob pattern",
-	Complexity: "O(N), N the keys of the database, for names and patterns of bounded length",
+	Summary:    "Returns all keys that match a glob pattern",
+	Complexity: "O(N), where N is the number of keys in the database, assuming keys and patterns of bounded length",
 	Arity:      2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatKeyspace | command.CatDangerous,
@@ -228,7 +229,7 @@ var keysSpec = command.Spec{
 	},
 }
 
-// maxExpected is how many times as much as there is a reply may be given room for.
+// maxReplyGrowth caps the space reserved for the rest of a reply, as a multiple of the bytes already written.
 const maxReplyGrowth = 4
 
 func keys(t *saga.Tx) {
@@ -262,8 +263,8 @@ func keys(t *saga.Tx) {
 	}
 }
 
-// expected returns how many bytes the names of the keys that are left will likely take, after
-// those of some took so many: what grows to its size at once is not copied time and again.
+// estimateRemainingBytes extrapolates the reply size for the keys that are left from the bytes written for the keys
+// visited so far. Reserving that much at once avoids copying the reply repeatedly as it grows.
 func estimateRemainingBytes(written, visited, left int) int {
 	return min(written/max(visited, 1)*left, maxReplyGrowth*written)
 }
@@ -273,7 +274,7 @@ var randomkeySpec = command.Spec{
 	Number:     167,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "Any key of the database",
+	Summary:    "Returns a random key from the current database",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.ReadOnly,
@@ -283,8 +284,8 @@ var randomkeySpec = command.Spec{
 	NodeScoped: true,
 }
 
-// randomkey draws a shard by its share of the keys, then one of its keys. A
-// shard may find that its keys have all expired; then the rest is drawn from.
+// randomkey picks a shard, weighted by its number of keys, and then one of its keys. If the shard finds that all its
+// keys have expired, the draw is repeated among the remaining shards.
 func randomkey(t *saga.Tx) {
 	for {
 		shard, ok := pickShard(t)
@@ -302,7 +303,7 @@ func randomkey(t *saga.Tx) {
 	}
 }
 
-// drawShard returns a shard that has keys, each by its share of them; false if none has.
+// pickShard returns a random shard, weighted by its number of keys. ok is false if no shard has any keys.
 func pickShard(t *saga.Tx) (shard int, ok bool) {
 	shards := t.LockedShards()
 	if len(shards) == 0 {
@@ -321,8 +322,8 @@ func pickShard(t *saga.Tx) (shard int, ok bool) {
 	return shards[shardOfNthKey(random%total, keysOf)].Index, true
 }
 
-// at returns which of several shards has the key of this number, if all are counted
-// through.
+// shardOfNthKey returns the index of the shard that holds the key with the given number, when keys are numbered
+// consecutively across shards.
 func shardOfNthKey(number int64, keysOf func(i int) int64) (i int) {
 	for number >= keysOf(i) {
 		number -= keysOf(i)
@@ -336,8 +337,8 @@ var scanSpec = command.Spec{
 	Number:     178,
 	Group:      command.GroupGeneric,
 	Since:      "2.8.0",
-	Summary:    "Walks over the keys in small steps",
-	Complexity: "O(1) a call, O(N) for the whole walk, N the keys",
+	Summary:    "Iterates incrementally over the keys in the current database",
+	Complexity: "O(1) per call and O(N) for a full iteration, where N is the number of keys",
 	Arity:      -2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatKeyspace,
@@ -355,18 +356,17 @@ var scanSpec = command.Spec{
 	},
 }
 
-// scanOptions are what follows SCAN's cursor. An empty type is any.
+// scanOptions holds the options that follow SCAN's cursor. An empty kind matches every type.
 type scanOptions struct {
 	count         int64
 	pattern, kind []byte
 }
 
-// scanDefault is how many keys SCAN looks at when not told.
+// defaultScanCount is the number of keys that SCAN examines if COUNT is not given.
 const defaultScanCount = 10
 
-// scan walks the slots in their order, whichever shard has them. A cursor is a
-// position of Keyspace.Scan, slot first, so it holds wherever slots move; 0 is
-// both the beginning and, in an answer, the end.
+// scan visits the slots in order, regardless of which shard holds them. The cursor is a keyspace scan position whose
+// high bits are the slot, so it stays valid when slots move. Cursor 0 starts a scan and, in a reply, marks its end.
 func scan(t *saga.Tx) {
 	cursor, ok := parseCursor(t.Args[1])
 	if !ok {
@@ -389,18 +389,18 @@ func scan(t *saga.Tx) {
 	}
 }
 
-// firstScanned returns the slot at which a SCAN goes on.
+// scanStartSlot returns the slot at which a SCAN resumes.
 func scanStartSlot(args [][]byte) (start uint16, ok bool) {
 	cursor, ok := parseCursor(args[1])
 	return uint16(cursor >> data.ScanBits), ok && cursor < keyspace.ScanEnd
 }
 
-// mostScanned is how many keys a SCAN may ask for in a group.
+// maxBatchedScanCount is the largest COUNT with which a SCAN may run as part of a batch.
 const maxBatchedScanCount = 1 << 14
 
-// scanFrom returns encoded names from a cursor on, how many these are, and where to go on. If a
-// shard has fewer than are wanted, and steps travel, it asks twice as many of the next at once:
-// a few keys in many shards take few round trips.
+// scanFrom scans from cursor and returns the next cursor, the encoded key names and their number. If a round finds too
+// few keys and the saga is coordinated, the next round queries twice as many shards, so that a sparse keyspace takes
+// few round trips.
 func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][]byte, found int) {
 	step, growth := t.Find("~scan"), 1
 	if t.Mode().Coordinated() {
@@ -435,7 +435,7 @@ func scanFrom(t *saga.Tx, cursor uint64, o *scanOptions) (next uint64, pages [][
 			names, rest := reply.Parse(rest)
 			cursor, left, found = uint64(end.Int), left-visited.Int, found+names.Len
 			if pages = append(pages, rest); left <= 0 {
-				break // what others have is for the next call
+				break // the next call reads the remaining shards again
 			}
 		}
 	}

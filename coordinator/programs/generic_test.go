@@ -9,14 +9,14 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// pairs of keys, in one shard of four and in two.
+// keyPairs holds two pairs of keys. With four shards, the first pair shares a shard and the second does not.
 var keyPairs = [][2]string{{"{t}from", "{t}to"}, {"a", "b"}}
 
 func TestKeyPairsShardPlacement(t *testing.T) {
 	n := newLocalNode(t, 4)
 	for i, p := range keyPairs {
 		if same := n.env.ShardOf([]byte(p[0])) == n.env.ShardOf([]byte(p[1])); same != (i == 0) {
-			t.Errorf("%v: in one shard %v", p, same)
+			t.Errorf("%v: same shard = %v", p, same)
 		}
 	}
 }
@@ -122,7 +122,7 @@ func TestDatabases(t *testing.T) {
 	n.expect("DBSIZE", ":0")
 }
 
-// sorted returns got if it is one of the choices, else the first of them.
+// oneOf returns got if it is one of the choices, and the first choice otherwise.
 func oneOf(got string, choices ...string) string {
 	if slices.Contains(choices, got) {
 		return got
@@ -142,7 +142,7 @@ func TestRandomKeyDrawsFromAllShards(t *testing.T) {
 		drawn[n.do("RANDOMKEY")] = true
 	}
 	if len(drawn) != 12 {
-		t.Errorf("drew %d different keys of 12", len(drawn))
+		t.Errorf("RANDOMKEY returned %d distinct keys, want 12", len(drawn))
 	}
 	n.do("FLUSHALL")
 	n.do("SET gone v PX 1")
@@ -150,7 +150,7 @@ func TestRandomKeyDrawsFromAllShards(t *testing.T) {
 	n.expect("RANDOMKEY", "$-1")
 }
 
-// scanAll follows the cursors to the end.
+// scanAll runs SCAN to completion and returns the sorted keys and the number of calls.
 func scanAll(n *localNode, options string) (visited []string, calls int) {
 	n.t.Helper()
 	for cursor := "0"; ; {
@@ -159,7 +159,7 @@ func scanAll(n *localNode, options string) (visited []string, calls int) {
 			visited = append(visited, args[i])
 		}
 		if calls++; calls > 10000 {
-			n.t.Fatal("the scan never ends")
+			n.t.Fatal("scan did not terminate")
 		}
 		if cursor = args[2]; cursor == "0" {
 			slices.Sort(visited)
@@ -172,7 +172,7 @@ func TestScan(t *testing.T) {
 	for _, shards := range []int{1, 4, 7} {
 		n := newLocalNode(t, shards)
 		if visited, calls := scanAll(n, ""); len(visited) != 0 || calls != 1 {
-			t.Errorf("of nothing: %q in %d calls", visited, calls)
+			t.Errorf("empty database: got %q in %d calls", visited, calls)
 		}
 		var want []string
 		for i := range 500 {
@@ -186,17 +186,17 @@ func TestScan(t *testing.T) {
 		for _, count := range []int{1, 10, 77, 1000} {
 			visited, calls := scanAll(n, fmt.Sprintf("COUNT %d MATCH k*", count))
 			if !slices.Equal(visited, want) {
-				t.Errorf("%d shards, COUNT %d: met %d keys", shards, count, len(visited))
+				t.Errorf("%d shards, COUNT %d: got %d keys", shards, count, len(visited))
 			}
 			if calls > 2+502/count {
-				t.Errorf("%d shards, COUNT %d: %d calls", shards, count, calls)
+				t.Errorf("%d shards, COUNT %d: took %d calls", shards, count, calls)
 			}
 		}
 		if visited, _ := scanAll(n, "TYPE LIST COUNT 9223372036854775807"); !slices.Equal(visited, []string{"list"}) {
-			t.Errorf("lists: %q", visited)
+			t.Errorf("TYPE LIST returned %q", visited)
 		}
 		if visited, _ := scanAll(n, "TYPE stream"); len(visited) != 0 {
-			t.Errorf("streams: %q", visited)
+			t.Errorf("TYPE stream returned %q", visited)
 		}
 		if visited, _ := scanAll(n, "MATCH k49?"); len(visited) != 10 {
 			t.Errorf("k49?: %q", visited)
@@ -224,7 +224,7 @@ func TestExec(t *testing.T) {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 	if got := n.exec(nil); got != "*0" {
-		t.Errorf("nothing queued: %s", got)
+		t.Errorf("empty transaction returned %s", got)
 	}
 	if got, want := n.exec(nil, "SELECT 2", "SET k v", "MSET k2 v k3 v", "DBSIZE", "SELECT 0", "DBSIZE"), "*6 +OK +OK +OK :3 +OK :3"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
@@ -253,14 +253,14 @@ func TestExecWatches(t *testing.T) {
 			want = "*1 +OK"
 		}
 		if got := n.exec(watches, "SET done 1"); got != want {
-			t.Errorf("%s in %d: got %s, want %s", c.between, c.db, got, want)
+			t.Errorf("%s in database %d: got %s, want %s", c.between, c.db, got, want)
 		}
 		if done := n.do("EXISTS done") == ":1"; done != c.runs {
-			t.Errorf("%s in %d: done %v", c.between, c.db, done)
+			t.Errorf("%s in database %d: transaction applied = %v", c.between, c.db, done)
 		}
 		n.proto = 3
 		if !c.runs && n.exec(watches, "SET done 1") != "_" {
-			t.Errorf("no null in RESP3")
+			t.Errorf("aborted EXEC did not return null in RESP3")
 		}
 	}
 }

@@ -24,8 +24,8 @@ var georadiusSpec = command.Spec{
 	Number:     371,
 	Group:      command.GroupGeo,
 	Since:      "3.2.0",
-	Summary:    "The members in a circle around a place, which may be stored",
-	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Summary:    "Returns or stores the members within a radius of a coordinate",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
 	Arity:      -6,
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatGeo,
@@ -36,7 +36,7 @@ var georadiusSpec = command.Spec{
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
 	History: []command.Change{
 		{Since: "6.2.0", What: "Takes `ANY` with `COUNT`."},
-		{Since: "7.0.0", What: "Takes units in upper case."},
+		{Since: "7.0.0", What: "Takes uppercase units."},
 	},
 }
 
@@ -45,8 +45,8 @@ var georadiusbymemberSpec = command.Spec{
 	Number:     373,
 	Group:      command.GroupGeo,
 	Since:      "3.2.0",
-	Summary:    "The members in a circle around one of them, which may be stored",
-	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Summary:    "Returns or stores the members within a radius of another member",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
 	Arity:      -5,
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatGeo,
@@ -56,7 +56,7 @@ var georadiusbymemberSpec = command.Spec{
 	Deprecated: "6.2.0",
 	ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes units in upper case."},
+		{Since: "7.0.0", What: "Takes uppercase units."},
 	},
 }
 
@@ -65,7 +65,7 @@ var geoStoreArgs = []command.Arg{
 	{Name: "key", Type: command.ArgKey, KeySpec: 2, Token: "STOREDIST", Optional: true},
 }
 
-// geoStoreKeys are the keys of GEORADIUS and GEORADIUSBYMEMBER, whose options begin at a word.
+// geoStoreKeys returns the key specs of GEORADIUS and GEORADIUSBYMEMBER. options is the index of the first option.
 func geoStoreKeys(options int) []command.KeySpec {
 	stored := func(arg string) command.KeySpec {
 		return command.KeySpec{
@@ -75,14 +75,15 @@ func geoStoreKeys(options int) []command.KeySpec {
 	return append(command.Key1(command.RO|command.Access), stored("STORE"), stored("STOREDIST"))
 }
 
-// georadius searches at the source's shard, which checks the arguments; options is the word at which they begin.
+// georadius runs the search on the source key's shard, which also validates the arguments. options is the index of the
+// first option.
 func georadius(t *saga.Tx, step string, options int) {
 	into := []byte(nil)
 	for i := options; i+1 < len(t.Args); i++ {
 		switch arg := t.Args[i]; {
 		case engine.IsKeyword(arg, "STORE"), engine.IsKeyword(arg, "STOREDIST"):
 			i++
-			into = t.Args[i] // the last one counts
+			into = t.Args[i] // the last occurrence wins
 		case engine.IsKeyword(arg, "COUNT"):
 			i++
 		}
@@ -99,8 +100,8 @@ var geosearchstoreSpec = command.Spec{
 	Number:     376,
 	Group:      command.GroupGeo,
 	Since:      "6.2.0",
-	Summary:    "GEOSEARCH, stored in a key",
-	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Summary:    "Runs GEOSEARCH and stores the result in a key",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
 	Arity:      -8,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatGeo,
@@ -116,7 +117,7 @@ var geosearchstoreSpec = command.Spec{
 		{Name: "storedist", Type: command.ArgPureToken, Token: "STOREDIST", Optional: true},
 	}),
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes units in upper case."},
+		{Since: "7.0.0", What: "Takes uppercase units."},
 	},
 }
 
@@ -125,7 +126,7 @@ func geosearchstore(t *saga.Tx) {
 	storeGeoResults(t, t.Args[1], t.Cmd.Name, "~geosearchstore", args)
 }
 
-// storePlaces stores what a search finds, or passes its error on.
+// storeGeoResults runs a search and stores its results at key, or writes the search's error.
 func storeGeoResults(t *saga.Tx, key []byte, event, step string, args [][]byte) {
 	search := searchInOneStep
 	if t.Mode().Coordinated() {
@@ -141,7 +142,7 @@ func storeGeoResults(t *saga.Tx, key []byte, event, step string, args [][]byte) 
 	storeZset(t, key, event, elements)
 }
 
-// searchAtOnce returns what a search finds that is to be stored, or writes the error.
+// searchInOneStep runs a search in a single step and returns the elements to store, or writes the error.
 func searchInOneStep(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
 	v, rest := reply.Parse(t.DoOne(t.Find(step), args...))
 	if v.IsError() {

@@ -11,15 +11,15 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// searchSlices returns what a search finds that is to be stored, or writes the error. A large search goes in slices, see Slices.
-// The step and its arguments are those that do all of it at once.
+// searchInChunks runs a search in chunks (see saga.SliceLimits) and returns the elements to store, or writes the error.
+// step and args are the same as for searchInOneStep.
 func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElement, ok bool) {
 	var found []zsetElement
 	var distances []float64
 	stepArgs := append([][]byte{nil, args[1], num.AppendInt(nil, int64(t.Env().Slices.PerStep)), nil, []byte(step)}, args[2:]...)
 	for {
 		step := []saga.Step{{Cmd: t.Find(geo.ChunkStep), Args: stepArgs, Key: 1}}
-		t.DoIn(&reply.Writer{Proto: reply.RESP2}, step) // so that no large buffer has to grow
+		t.DoIn(&reply.Writer{Proto: reply.RESP2}, step) // a fresh writer avoids growing one large buffer
 		resp := step[0].Reply
 		if resp[0] == '-' {
 			v, _ := reply.Parse(resp)
@@ -50,7 +50,7 @@ func searchInChunks(t *saga.Tx, step string, args [][]byte) (elements []zsetElem
 	}
 }
 
-// closest returns the n elements with the least distances, or the greatest.
+// closest returns the n nearest elements, or the n farthest if farthest is set.
 func closest(found []zsetElement, distances []float64, n int, farthest bool) (elements []zsetElement) {
 	order := make([]int, len(found))
 	for i := range order {

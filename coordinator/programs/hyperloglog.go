@@ -24,8 +24,8 @@ var pfcountSpec = command.Spec{
 	Number:     361,
 	Group:      command.GroupHyperLogLog,
 	Since:      "2.8.9",
-	Summary:    "About how many different elements HyperLogLogs have counted together",
-	Complexity: "O(1) for one key, whose count is kept; O(N) for N keys, with a high constant",
+	Summary:    "Estimates the number of distinct elements in the union of HyperLogLogs",
+	Complexity: "O(1) for one key, whose count is cached; O(N) with a large constant for N keys",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.MayReplicate,
 	ACL:        command.CatHyperLogLog,
@@ -39,7 +39,7 @@ var pfcountSpec = command.Spec{
 	},
 }
 
-// pfcountOne counts one key at its shard, which keeps the count.
+// pfcountOne returns the step that counts a single key on its shard, where the count is cached.
 func pfcountOne(t *saga.Tx) []saga.Step {
 	steps := t.Steps(1)
 	steps[0] = saga.Step{Cmd: t.Find("~pfcount"), Args: t.Args, Key: 1}
@@ -61,8 +61,8 @@ var pfmergeSpec = command.Spec{
 	Number:     363,
 	Group:      command.GroupHyperLogLog,
 	Since:      "2.8.9",
-	Summary:    "Adds what HyperLogLogs have counted to one of them",
-	Complexity: "O(N), N the keys, with a high constant",
+	Summary:    "Merges HyperLogLogs into a destination key",
+	Complexity: "O(N) with a large constant, where N is the number of keys",
 	Arity:      -2,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatHyperLogLog,
@@ -84,7 +84,8 @@ func pfmerge(t *saga.Tx) {
 	}
 }
 
-// unite returns the registers of the union of the keys' sketches, or writes the error of the first key that has none.
+// unionRegisters returns the registers of the union of the sketches at keys. It writes the error for the first key that
+// does not hold a valid sketch.
 func unionRegisters(t *saga.Tx, keys [][]byte) (*hll.Registers, bool) {
 	text, keys := t.Find("~text"), distinctKeys(keys)
 	steps := t.Steps(len(keys))
@@ -116,8 +117,8 @@ var pfselftestSpec = command.Spec{
 	Number:     366,
 	Group:      command.GroupHyperLogLog,
 	Since:      "2.8.9",
-	Summary:    "Checks that HyperLogLogs count well",
-	Complexity: "O(1), some milliseconds",
+	Summary:    "Tests the accuracy of the HyperLogLog implementation",
+	Complexity: "O(1), a few milliseconds",
 	Arity:      1,
 	Flags:      command.Admin,
 	ACL:        command.CatHyperLogLog,

@@ -11,20 +11,20 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// tripwire makes a shard panic when a key of it expires.
+// panicOnExpiry makes a shard panic when one of its keys expires.
 type panicOnExpiry struct{}
 
 func (panicOnExpiry) Expired(*keyspace.Key) { panic("stumbled") }
 
-// TestInlineIsUndoneByAPanic: whatever a call has done before its handler panics, on
-// whichever shard, is undone.
+// TestInlinePanicRollsBack verifies that when a handler panics, the call's earlier changes are rolled back on every
+// shard.
 func TestInlinePanicRollsBack(t *testing.T) {
 	n := newLocalNode(t, 8)
 	panics := func(what string, run func() string) {
 		t.Helper()
 		defer func() {
 			if p := recover(); p != "stumbled" {
-				t.Errorf("%s ended with %v", what, p)
+				t.Errorf("%s: recovered %v, want the injected panic", what, p)
 			}
 		}()
 		n.expect("SET bad x PX 10", "+OK")
@@ -49,7 +49,8 @@ func TestInlinePanicRollsBack(t *testing.T) {
 	n.expect("EXISTS a", ":0")
 }
 
-// TestScriptsRespectLocks: a script does not touch a key that another saga has locked, also one that it has not declared.
+// TestScriptsRespectLocks verifies that a script cannot access a key that another saga has locked, even if the script
+// did not declare the key.
 func TestScriptsRespectLocks(t *testing.T) {
 	n := newLocalNode(t, 1)
 	n.do("SET from new")
@@ -61,7 +62,7 @@ func TestScriptsRespectLocks(t *testing.T) {
 		args := evalArgs("return redis.call("+call+")", "0")
 		spec, _ := n.env.Table.Resolve(args)
 		if n.runner.Inline(&saga.Call{Cmd: spec, Args: args, Now: n.now, Out: &reply.Writer{Proto: reply.RESP2}}) {
-			t.Errorf("%s ran", call)
+			t.Errorf("%s ran despite the lock", call)
 		}
 	}
 }

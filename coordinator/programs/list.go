@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// The commands on several lists, and those that wait for an element.
+// listCommands are the list commands that take several keys or that block.
 var listCommands = []saga.Command{
 	{Spec: &blmoveSpec, Run: blmove},
 	{Spec: &blmpopSpec, Run: blmpop},
@@ -18,7 +18,7 @@ var listCommands = []saga.Command{
 	{Spec: &rpoplpushSpec, Run: rpoplpush, Repeat: rpoplpushMany},
 }
 
-// listEnd is one of a list's two ends: its word, and the commands that work there.
+// listEnd describes one end of a list: its keyword, its index and the commands that operate on it.
 type listEnd struct {
 	keyword, index []byte
 	push, pop      string
@@ -29,7 +29,7 @@ var (
 	rightEnd = &listEnd{keyword: []byte("RIGHT"), index: []byte("-1"), push: "rpush", pop: "rpop"}
 )
 
-// readEnd reads argument i, or writes the error.
+// parseListEnd parses argument i as LEFT or RIGHT. On failure it writes the error reply.
 func parseListEnd(t *saga.Tx, i int) (at *listEnd, ok bool) {
 	switch {
 	case engine.IsKeyword(t.Args[i], "LEFT"):
@@ -41,19 +41,17 @@ func parseListEnd(t *saga.Tx, i int) (at *listEnd, ok bool) {
 	return nil, false
 }
 
-// popFirstName is the step that pops from a list, if it is there, and answers
-// with its key too.
+// popFirstName is the name of the step that pops from a list, if the list exists, and includes the key in its reply.
 const popFirstName = "~lpopfirst"
 
-// listPop is what LMPOP and the blocking pops do: pop at one end of the first of
-// several lists that is there.
+// listPop implements LMPOP and the blocking pops, which pop from the first of several lists that exists.
 type listPop struct {
 	keys  [][]byte
 	end   *listEnd
-	count []byte // nil: one element, answered without an array
+	count []byte // nil pops one element and replies without an array
 }
 
-// args returns the arguments of popFirstName.
+// args returns the arguments of the popFirstName step for key.
 func (p *listPop) args(key []byte) [][]byte {
 	args := [][]byte{nil, key, p.end.keyword, p.count}
 	if p.count == nil {
@@ -62,7 +60,7 @@ func (p *listPop) args(key []byte) [][]byte {
 	return args
 }
 
-// try pops, or writes the error, and tells whether it has replied.
+// try pops from the first non-empty list or writes an error. It reports whether it wrote a reply.
 func (p *listPop) try(t *saga.Tx) bool {
 	start, keys := len(t.Out.Buf), p.keys
 	if len(keys) > 1 && t.Mode().Coordinated() {

@@ -15,8 +15,8 @@ var blpopSpec = command.Spec{
 	Number:     11,
 	Group:      command.GroupList,
 	Since:      "2.0.0",
-	Summary:    "LPOP on the first of several lists that has an element, waiting for one",
-	Complexity: "O(N), N the keys",
+	Summary:    "Pops the head of the first non-empty list, blocking until an element is available",
+	Complexity: "O(N), where N is the number of keys",
 	Arity:      -3,
 	Flags:      command.Write | command.NoScript | command.Blocking,
 	ACL:        command.CatList,
@@ -29,7 +29,7 @@ var blpopSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may have a fraction."},
+		{Since: "6.0.0", What: "`timeout` may be fractional."},
 	},
 }
 
@@ -38,8 +38,8 @@ var brpopSpec = command.Spec{
 	Number:     12,
 	Group:      command.GroupList,
 	Since:      "2.0.0",
-	Summary:    "RPOP on the first of several lists that has an element, waiting for one",
-	Complexity: "O(N), N the keys",
+	Summary:    "Pops the tail of the first non-empty list, blocking until an element is available",
+	Complexity: "O(N), where N is the number of keys",
 	Arity:      -3,
 	Flags:      command.Write | command.NoScript | command.Blocking,
 	ACL:        command.CatList,
@@ -52,7 +52,7 @@ var brpopSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may have a fraction."},
+		{Since: "6.0.0", What: "`timeout` may be fractional."},
 	},
 }
 
@@ -61,7 +61,7 @@ var blmoveSpec = command.Spec{
 	Number:     9,
 	Group:      command.GroupList,
 	Since:      "6.2.0",
-	Summary:    "LMOVE that waits for an element",
+	Summary:    "Blocking variant of LMOVE",
 	Complexity: "O(1)",
 	Arity:      6,
 	Flags:      command.Write | command.DenyOOM | command.NoScript | command.Blocking,
@@ -91,7 +91,7 @@ var brpoplpushSpec = command.Spec{
 	Number:     13,
 	Group:      command.GroupList,
 	Since:      "2.2.0",
-	Summary:    "RPOPLPUSH that waits for an element",
+	Summary:    "Blocking variant of RPOPLPUSH",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.Write | command.DenyOOM | command.NoScript | command.Blocking,
@@ -107,7 +107,7 @@ var brpoplpushSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may have a fraction."},
+		{Since: "6.0.0", What: "`timeout` may be fractional."},
 	},
 	Deprecated: "6.2.0",
 	ReplacedBy: "`BLMOVE` from `RIGHT` to `LEFT`",
@@ -123,7 +123,7 @@ func blockingPop(t *saga.Tx, at *listEnd) {
 	p.popOrBlock(t, last)
 }
 
-// block pops, or waits for a list; argument i is the timeout.
+// popOrBlock pops, or blocks until one of the lists has an element. Argument i is the timeout.
 func (p *listPop) popOrBlock(t *saga.Tx, i int) {
 	timeout, ok := timeoutArg(t, i)
 	if !ok || p.try(t) {
@@ -151,8 +151,8 @@ func brpoplpush(t *saga.Tx) {
 	m.moveOrBlock(t, 3)
 }
 
-// block moves an element, or waits for the source; argument i is the timeout.
-// As two keys take part, the whole command runs again when the source is there.
+// moveOrBlock moves an element, or blocks until the source exists. Argument i is the timeout. Because two keys are
+// involved, the whole command runs again once the source is ready.
 func (m *listMove) moveOrBlock(t *saga.Tx, i int) {
 	timeout, ok := timeoutArg(t, i)
 	if !ok || m.try(t) {
@@ -167,11 +167,11 @@ func (m *listMove) moveOrBlock(t *saga.Tx, i int) {
 	})
 }
 
-// mayWait tells whether the command may block; EXEC and scripts do not wait.
+// canBlock reports whether the command is allowed to block. Commands inside EXEC and scripts never block.
 func canBlock(t *saga.Tx) bool { return t.Call.Block != nil && !t.Nested }
 
-// waitFor puts the waiter of b into the queues of keys and leaves b, which it
-// completes, to the gateway. What b keeps is its own.
+// blockOnKeys fills in b, adds its waiter to the wait queue of each key and hands b to the gateway. b outlives the
+// call, so it must own all the memory that it refers to.
 func blockOnKeys(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
 	b.Keys, b.DB = cloneDistinctKeys(keys), t.DB
 	b.Waiter.Proto, b.Waiter.Saga = t.Out.Proto, t.Env().NewID(t.Now)
@@ -189,8 +189,7 @@ func blockOnKeys(t *saga.Tx, keys [][]byte, b *saga.Blocked) {
 	t.Call.Block(b)
 }
 
-// ownKeys copies keys, each that is named several times only once: there is one
-// place in its queue.
+// cloneDistinctKeys returns a copy of each distinct key, so that a waiter enters each wait queue only once.
 func cloneDistinctKeys(keys [][]byte) [][]byte {
 	clones := make([][]byte, 0, len(keys))
 	seen := make(map[string]struct{}, len(keys))

@@ -16,7 +16,7 @@ var lmoveSpec = command.Spec{
 	Number:     125,
 	Group:      command.GroupList,
 	Since:      "6.2.0",
-	Summary:    "Takes an element off an end of one list and puts it at an end of another",
+	Summary:    "Pops an element from one list and pushes it onto another",
 	Complexity: "O(1)",
 	Arity:      5,
 	Flags:      command.Write | command.DenyOOM,
@@ -45,7 +45,7 @@ var rpoplpushSpec = command.Spec{
 	Number:     174,
 	Group:      command.GroupList,
 	Since:      "1.2.0",
-	Summary:    "Takes the tail of one list and puts it in front of another",
+	Summary:    "Pops the tail of one list and pushes it onto the head of another",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write | command.DenyOOM,
@@ -74,10 +74,10 @@ func rpoplpush(t *saga.Tx) {
 	m.run(t)
 }
 
-// listMove moves an element of the list at argument 1 to that at argument 2.
+// listMove moves an element from the list in argument 1 to the list in argument 2.
 type listMove struct{ from, to *listEnd }
 
-// readMove reads arguments 3 and 4, or writes the error.
+// parseListMove parses the two list ends in arguments 3 and 4. On failure it writes the error reply.
 func parseListMove(t *saga.Tx) (m listMove, ok bool) {
 	if m.from, ok = parseListEnd(t, 3); !ok {
 		return m, false
@@ -86,15 +86,15 @@ func parseListMove(t *saga.Tx) (m listMove, ok bool) {
 	return m, ok
 }
 
-// run is the move that does not wait.
+// run performs the move without blocking.
 func (m *listMove) run(t *saga.Tx) {
 	if !m.try(t) {
 		t.Out.Null()
 	}
 }
 
-// try moves an element, or writes the error, and tells whether it has replied:
-// it has not if there is no source.
+// try moves an element or writes an error, and reports whether it wrote a reply. It writes nothing if the source does
+// not exist.
 func (m *listMove) try(t *saga.Tx) bool {
 	src, dst := t.Args[1], t.Args[2]
 	if bytes.Equal(src, dst) {
@@ -102,7 +102,7 @@ func (m *listMove) try(t *saga.Tx) bool {
 	}
 	steps := t.Steps(2)
 	steps[0] = saga.Step{Cmd: t.Find("lindex"), Args: [][]byte{engine.InternalLookup, src, m.from.index}, Key: 1}
-	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // is it a list?
+	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // checks the type
 	t.Do(steps)
 	outermost, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)
@@ -121,7 +121,7 @@ func (m *listMove) try(t *saga.Tx) bool {
 	return true
 }
 
-// move pushes before it pops, which is the order of Redis's keyspace events.
+// move pushes before it pops, to emit keyspace events in the same order as Redis.
 func (m *listMove) move(t *saga.Tx, val []byte) {
 	steps := t.Steps(2)
 	steps[0] = saga.Step{Cmd: t.Find(m.to.push), Args: [][]byte{nil, t.Args[2], val}, Key: 1}
@@ -130,7 +130,7 @@ func (m *listMove) move(t *saga.Tx, val []byte) {
 	t.Out.Bulk(val)
 }
 
-// rotate is the move within one list.
+// rotate performs a move whose source and destination are the same list.
 func (m *listMove) rotate(t *saga.Tx) bool {
 	start := len(t.Out.Buf)
 	step := t.Steps(1)
@@ -157,7 +157,7 @@ func rpoplpushMany(t *saga.Tx, n int, replied func()) {
 	m.moveMany(t, n, replied)
 }
 
-// many moves an element n times, as long as there are any.
+// moveMany performs the move n times and writes n replies. Once the source is empty, the replies are null.
 func (m *listMove) moveMany(t *saga.Tx, n int, replied func()) {
 	src, dst := t.Args[1], t.Args[2]
 	first, last := "0", strconv.Itoa(n-1)
@@ -166,7 +166,7 @@ func (m *listMove) moveMany(t *saga.Tx, n int, replied func()) {
 	}
 	steps := t.Steps(2)
 	steps[0] = saga.Step{Cmd: t.Find("lrange"), Args: [][]byte{engine.InternalLookup, src, []byte(first), []byte(last)}, Key: 1}
-	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // is it a list?
+	steps[1] = saga.Step{Cmd: t.Find("llen"), Args: [][]byte{engine.InternalLookup, dst}, Key: 1} // checks the type
 	t.Do(steps)
 	outermost, _ := reply.Parse(steps[0].Reply)
 	length, _ := reply.Parse(steps[1].Reply)

@@ -13,8 +13,8 @@ var lmpopSpec = command.Spec{
 	Number:     126,
 	Group:      command.GroupList,
 	Since:      "7.0.0",
-	Summary:    "Takes elements off the first list that has any",
-	Complexity: "O(N+M), N the keys and M the elements returned",
+	Summary:    "Pops elements from the first non-empty list",
+	Complexity: "O(N+M), where N is the number of keys and M is the number of elements returned",
 	Arity:      -4,
 	Flags:      command.Write | command.MovableKeys,
 	ACL:        command.CatList,
@@ -38,8 +38,8 @@ var blmpopSpec = command.Spec{
 	Number:     10,
 	Group:      command.GroupList,
 	Since:      "7.0.0",
-	Summary:    "LMPOP that waits for an element",
-	Complexity: "O(N+M), N the keys and M the elements returned",
+	Summary:    "Blocking variant of LMPOP",
+	Complexity: "O(N+M), where N is the number of keys and M is the number of elements returned",
 	Arity:      -5,
 	Flags:      command.Write | command.Blocking | command.MovableKeys,
 	ACL:        command.CatList,
@@ -74,8 +74,8 @@ func blmpop(t *saga.Tx) {
 	}
 }
 
-// readPop reads "numkeys key ... LEFT|RIGHT [COUNT n]" from argument i on, or
-// writes the error.
+// parseListPop parses "numkeys key ... LEFT|RIGHT [COUNT n]" starting at argument i. On failure it writes the error
+// reply.
 func parseListPop(t *saga.Tx, i int) (p listPop, ok bool) {
 	n, ok := num.ParseInt(t.Args[i])
 	if !ok || n < 1 {
@@ -94,7 +94,7 @@ func parseListPop(t *saga.Tx, i int) (p listPop, ok bool) {
 	return p, p.parseCount(t, rest[n+1:])
 }
 
-// readCount reads what may follow LEFT or RIGHT, or writes the error.
+// parseCount parses the optional COUNT after LEFT or RIGHT. On failure it writes the error reply.
 func (p *listPop) parseCount(t *saga.Tx, opts [][]byte) bool {
 	p.count = []byte("1")
 	if len(opts) == 0 {

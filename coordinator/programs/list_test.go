@@ -78,7 +78,7 @@ func TestMultiPop(t *testing.T) {
 	n.expect("LRANGE l 0 -1", "*1 $1 x")
 }
 
-// blockOn runs a command that may block, and returns its reply and why it waits.
+// blockOn runs a command that may block. It returns the reply and, if the command blocked, its wait state.
 func (n *localNode) blockOn(line string) (string, *saga.Blocked) {
 	n.t.Helper()
 	var args [][]byte
@@ -93,12 +93,12 @@ func (n *localNode) blockOn(line string) (string, *saga.Blocked) {
 	out := &reply.Writer{Proto: n.proto}
 	n.inline(&saga.Call{Cmd: info, Args: args, DB: n.db, Now: n.now, Out: out, Block: func(b *saga.Blocked) { blocked = b }})
 	for _, arg := range args {
-		clear(arg) // the connection's buffer is used again
+		clear(arg) // simulate reuse of the connection's buffer
 	}
 	return flattenReply(out), blocked
 }
 
-// waiting returns the names of shards' keys that are awaited.
+// blockedKeys returns the number of keys that have waiters, summed over all shards.
 func (n *localNode) blockedKeys() (keys int) {
 	for _, h := range n.env.Shards {
 		keys += h.Engine.Waiting()
@@ -135,10 +135,10 @@ func TestBlockedPopIsServedOnce(t *testing.T) {
 			t.Fatalf("%s: got %q, blocked %v", c.line, got, blocked != nil)
 		}
 		if keys := string(slices.Concat(blocked.Keys...)); keys != "k1k2k3" || n.blockedKeys() != 3 || blocked.Resume {
-			t.Errorf("%s: waits for %s at %d keys, resume %v", c.line, keys, n.blockedKeys(), blocked.Resume)
+			t.Errorf("%s: blocked on %s, %d keys have waiters, resume %v", c.line, keys, n.blockedKeys(), blocked.Resume)
 		}
 		if blocked.Timeout != 2500 || string(blocked.TimedOut) != "*-1\r\n" || blocked.DB != 0 {
-			t.Errorf("%s: %d ms, then %q, db %d", c.line, blocked.Timeout, blocked.TimedOut, blocked.DB)
+			t.Errorf("%s: timeout %d ms, timeout reply %q, db %d", c.line, blocked.Timeout, blocked.TimedOut, blocked.DB)
 		}
 		var replies []string
 		blocked.Waiter.Claim = func() bool { return len(replies) == 0 }
@@ -146,7 +146,7 @@ func TestBlockedPopIsServedOnce(t *testing.T) {
 		n.do(c.push)
 		n.do("RPUSH k3 other")
 		if want := []string{c.want}; !slices.Equal(replies, want) {
-			t.Errorf("%s: answers %q, want %q", c.line, replies, want)
+			t.Errorf("%s: got replies %q, want %q", c.line, replies, want)
 		}
 		n.expect("LRANGE k2 0 -1", c.left)
 		n.expect("LLEN k3", ":1")
@@ -162,19 +162,19 @@ func TestBlockedMoveWaitsForItsSource(t *testing.T) {
 			t.Fatalf("%s: got %q, blocked %v", line, got, blocked != nil)
 		}
 		if !blocked.Resume || len(blocked.Keys) != 1 || string(blocked.Keys[0]) != "src" || blocked.DB != 3 || blocked.Timeout != 0 {
-			t.Errorf("%s: blocked as %+v", line, blocked)
+			t.Errorf("%s: unexpected wait state %+v", line, blocked)
 		}
 		if blocked.Waiter.Kind != keyspace.List || blocked.Waiter.Proto != reply.RESP3 || string(blocked.TimedOut) != "_\r\n" {
-			t.Errorf("%s: waits as %+v, then %q", line, blocked.Waiter, blocked.TimedOut)
+			t.Errorf("%s: waiter %+v, timeout reply %q", line, blocked.Waiter, blocked.TimedOut)
 		}
 	}
 	if keys := n.blockedKeys(); keys != 1 {
-		t.Errorf("%d keys awaited", keys)
+		t.Errorf("%d keys have waiters, want 1", keys)
 	}
 }
 
-// In EXEC nothing waits: the answer is that of a timeout, except that a move's
-// is a null of its own.
+// TestExecNeverBlocks verifies that blocking commands inside EXEC return their timeout reply immediately. The
+// exceptions are the blocking moves, which return a null bulk string instead of a null array.
 func TestExecNeverBlocks(t *testing.T) {
 	n := newLocalNode(t, 5)
 	got := n.exec(nil, "BLPOP a 0", "BRPOP a b 0", "BLMOVE a b LEFT LEFT 0", "BRPOPLPUSH a b 0", "BLMPOP 0 1 a LEFT",
@@ -183,7 +183,7 @@ func TestExecNeverBlocks(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if keys := n.blockedKeys(); keys != 0 {
-		t.Errorf("%d keys awaited", keys)
+		t.Errorf("%d keys have waiters, want 0", keys)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestTimeouts(t *testing.T) {
 			want = "-" + string(c.refusal)
 		}
 		if ms != c.ms || flattenReply(out) != want {
-			t.Errorf("%.20q: %d ms %q, want %d %q", c.text, ms, flattenReply(out), c.ms, want)
+			t.Errorf("%.20q: got %d ms and reply %q, want %d ms and %q", c.text, ms, flattenReply(out), c.ms, want)
 		}
 	}
 }

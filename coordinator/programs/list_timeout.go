@@ -9,13 +9,13 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// maxTimeout bounds how long a command waits, in milliseconds: 292 years, the
-// most that fits a timer.
+// maxTimeout is the longest time a command can block, in milliseconds. It is about 292 years, the largest duration that
+// a timer can hold.
 const maxTimeout = math.MaxInt64 / int64(time.Millisecond)
 
-// readTimeout reads argument i, seconds with a fraction, as milliseconds rounded
-// up; 0 is no timeout. Otherwise it writes the error. What an int64 of
-// milliseconds cannot hold is "negative", as it becomes in Redis.
+// timeoutArg parses argument i as fractional seconds and returns milliseconds, rounded up. Zero means no timeout. On
+// failure it writes the error reply. As in Redis, a value that overflows an int64 of milliseconds is reported as
+// negative.
 func timeoutArg(t *saga.Tx, i int) (ms int64, ok bool) {
 	if ms, ok = parseTimeout(t.Args[i]); !ok {
 		t.Out.Error(reply.ErrTimeoutNum)
@@ -28,10 +28,10 @@ func timeoutArg(t *saga.Tx, i int) (ms int64, ok bool) {
 	return min(ms, maxTimeout), true
 }
 
-// parseTimeout returns milliseconds, negative ones for what is out of range.
+// parseTimeout converts a timeout to milliseconds. The result is negative if the value is out of range.
 func parseTimeout(text []byte) (ms int64, ok bool) {
 	if n, isInt := num.ParseInt(text); isInt && n <= math.MaxInt64/1000 {
-		return max(n, -1) * 1000, true // a double would round it
+		return max(n, -1) * 1000, true // a float64 would lose precision
 	}
 	seconds, ok := parseSeconds(text)
 	wait := math.Ceil(seconds * 1000)
@@ -41,8 +41,8 @@ func parseTimeout(text []byte) (ms int64, ok bool) {
 	return int64(wait), ok
 }
 
-// readSeconds reads a number that Redis reads as a long double. Of what only that
-// can hold the size matters, not the digits.
+// parseSeconds parses a number that Redis parses as a long double. For a value outside the range of a float64, only the
+// sign and whether it is huge or tiny are preserved.
 func parseSeconds(text []byte) (seconds float64, ok bool) {
 	if seconds, ok = num.ParseFloat(text); ok {
 		return seconds, true

@@ -11,8 +11,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// LongRead is a command on one key that only reads, and has left its event loop as it takes long there. Its words are those of that
-// command. It goes in slices, see Slices.
+// LongRead is the name of the internal command that reruns a single-key read that proved too slow for an event loop. It
+// takes the arguments of the original command and produces the reply in chunks. See saga.SliceLimits.
 const LongRead = "~longread"
 
 var longReadSpec = command.Spec{

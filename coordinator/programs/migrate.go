@@ -19,8 +19,8 @@ var migrateSpec = command.Spec{
 	Number:     325,
 	Group:      command.GroupGeneric,
 	Since:      "2.6.0",
-	Summary:    "Moves keys to another server",
-	Complexity: "O(N), N the bytes of the values, here and there",
+	Summary:    "Transfers keys to another server",
+	Complexity: "O(N) on both servers, where N is the total size of the values in bytes",
 	Arity:      -6,
 	Flags:      command.Write | command.MovableKeys,
 	ACL:        command.CatKeyspace | command.CatDangerous,
@@ -66,15 +66,15 @@ const (
 )
 
 const (
-	// migrateTimeout is how long the target may take for an answer unless MIGRATE says it.
+	// migrateTimeout is how long to wait for the target if MIGRATE is not given a positive timeout.
 	migrateTimeout = time.Second
-	// migratePart is from how many bytes on keys are sent before more are read.
+	// migrateFlushBytes is the number of buffered bytes at which MIGRATE sends them before reading more keys.
 	migrateFlushBytes = 1 << 20
 )
 
-// migration is one run of MIGRATE. The saga has the keys locked until the target has answered. As the program waits
-// for that, it must not run on an event loop, nor own shards. Should this node or a shard fail between the target's
-// answer and the commit, the keys are on both servers.
+// migration is one execution of MIGRATE. The saga keeps the keys locked until the target has replied. Because the
+// program waits for the network, it must not run on an event loop or hold mailbox locks. If this node or a shard fails
+// between the target's reply and the commit, the keys exist on both servers.
 type migration struct {
 	t             *saga.Tx
 	copy, replace bool
@@ -82,12 +82,12 @@ type migration struct {
 	keys          [][]byte
 	timeout       time.Duration
 
-	conn         io.ReadWriteCloser // nil: no key was found yet
+	conn         io.ReadWriteCloser // nil until the first existing key is found
 	replies      *bufio.Reader
 	out          reply.Writer
-	setupReplies int      // how many answers come before those for keys
-	setupFailed  bool     // one of them was an error, so that keys may be in another database
-	sent         [][]byte // keys without an answer
+	setupReplies int      // number of AUTH and SELECT replies still to be read
+	setupFailed  bool     // AUTH or SELECT failed, so the keys may have gone to another database
+	sent         [][]byte // keys whose replies are outstanding
 	moved        [][]byte
 	errReply     reply.Error
 }
@@ -137,7 +137,7 @@ func (m *migration) parse() reply.Error {
 			if len(args[3]) > 0 {
 				return errMigrateKeys
 			}
-			// The target refuses or replaces a key that is sent twice. Further occurrences would change nothing.
+			// The target rejects or replaces a key that is sent twice, so further occurrences would change nothing.
 			m.keys = reduceRepeats(args[i+1:], func(int) int { return 2 })
 			i = len(args)
 		default:
@@ -154,7 +154,7 @@ func (m *migration) parse() reply.Error {
 	return ""
 }
 
-// run sends all keys that are there, until the connection fails.
+// run sends all keys that exist. It stops if the connection fails.
 func (m *migration) run() {
 	for _, key := range m.keys {
 		payload, ttl, exists := dumpPayload(m.t, key)
@@ -203,7 +203,7 @@ func (m *migration) write(args ...[]byte) {
 	}
 }
 
-// exchange sends what was written and takes the answers; false: the connection has failed.
+// flush sends the buffered commands and reads their replies. It returns false if the connection failed.
 func (m *migration) flush() bool {
 	_, err := m.conn.Write(m.out.Buf)
 	if m.out.Buf = m.out.Buf[:0]; err != nil {
@@ -229,7 +229,7 @@ func (m *migration) flush() bool {
 	return true
 }
 
-// answer reads an answer. ok tells that it is no error, alive that there is one.
+// readReply reads one reply. alive reports whether a reply arrived, and ok whether it indicates success.
 func (m *migration) readReply() (ok, alive bool) {
 	line, err := m.replies.ReadSlice('\n')
 	if err != nil {

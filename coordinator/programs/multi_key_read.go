@@ -9,33 +9,34 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// batch runs one command, which only reads, on many keys, with one step a shard. add adds the keys, readBatches runs several
-// batches in one round, and next returns the replies in the order of the keys.
+// multiKeyRead runs one read-only command on many keys, using one step per shard. Call add for each key, run one or
+// more reads in a single round with runMultiKeyReads, and then call next to get the replies in key order.
 type multiKeyRead struct {
 	cmd       *command.Info
-	args      [][]byte // its words, with nil for the key
+	args      [][]byte // the command's arguments, with nil in place of the key
 	parts     []shardRead
 	keyShards []uint16 // the shard of each key
-	nextKey   int      // index in where, for next
+	nextKey   int      // index in keyShards of the key that next returns
 }
 
-// batchPart has the keys on one shard.
+// shardRead holds the keys of a multiKeyRead that belong to one shard.
 type shardRead struct {
 	keys    argbuf.Packed
 	replies []shardReply
 }
 
-// batchReply is the position of the reply for a number of keys.
+// shardReply records the offset of a shard's reply and the number of keys that it covers.
 type shardReply struct{ at, keys int }
 
-// newBatch returns an empty batch for n keys of about size bytes each. args are the arguments after the key.
+// newMultiKeyRead returns an empty read sized for n keys of about size bytes each. args are the arguments after the
+// key.
 func newMultiKeyRead(t *saga.Tx, name string, n, size int, args ...[]byte) *multiKeyRead {
 	b := &multiKeyRead{
 		cmd: t.Find(name), args: append([][]byte{nil, nil}, args...),
 		parts: make([]shardRead, t.Shards()), keyShards: make([]uint16, 0, n),
 	}
 	if share := n * (size + 1) / len(b.parts); share > 0 {
-		capacity := share + share/4 // as some shards have more than their share
+		capacity := share + share/4 // some shards get more than the average
 		for i, all := 0, make([]byte, capacity*len(b.parts)); i < len(b.parts); i++ {
 			b.parts[i].keys = all[i*capacity : i*capacity : (i+1)*capacity]
 		}
@@ -43,7 +44,7 @@ func newMultiKeyRead(t *saga.Tx, name string, n, size int, args ...[]byte) *mult
 	return b
 }
 
-// add adds the key that the parts form together. scratch is memory for it, which add returns for the next call.
+// add adds the key formed by concatenating parts. It builds the key in scratch and returns that buffer for reuse.
 func (b *multiKeyRead) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
 	scratch = scratch[:0]
 	for _, part := range parts {
@@ -56,8 +57,8 @@ func (b *multiKeyRead) add(t *saga.Tx, scratch []byte, parts ...[]byte) []byte {
 	return scratch
 }
 
-// readBatches runs batches, and appends their replies to w. It asks a shard again if that has replied for some of its
-// keys only, as the reply would have become too large.
+// runMultiKeyReads runs the reads and appends their replies to w. A shard answers for only some of its keys if the
+// reply would grow too large, in which case it is queried again for the rest.
 func runMultiKeyReads(t *saga.Tx, w *reply.Writer, reads ...*multiKeyRead) {
 	for {
 		var steps []saga.Step
@@ -84,7 +85,7 @@ func runMultiKeyReads(t *saga.Tx, w *reply.Writer, reads ...*multiKeyRead) {
 	}
 }
 
-// next returns the position in w of the next key's reply, which has each bulk strings or nulls.
+// next returns the offset in w of the next key's reply, which consists of valuesPerKey bulk strings or nulls.
 func (b *multiKeyRead) next(w *reply.Writer, valuesPerKey int) (at int) {
 	p := &b.parts[b.keyShards[b.nextKey]]
 	b.nextKey++
@@ -101,7 +102,7 @@ func (b *multiKeyRead) next(w *reply.Writer, valuesPerKey int) (at int) {
 	return at
 }
 
-// bulkAt returns the text of the bulk string at a position of w, and its encoded form.
+// bulkAt returns the contents and the encoded form of the bulk string at the given offset in w.
 func bulkAt(w *reply.Writer, at int) (text, encoded []byte) {
 	text, size := reply.Bulk(w.Buf[at:])
 	return text, w.Buf[at : at+size]

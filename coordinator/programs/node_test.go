@@ -18,7 +18,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// localNode is a node of some shard actors, whose commands all run inline.
+// localNode is a test node with several shard actors. It runs commands inline.
 type localNode struct {
 	t         testing.TB
 	env       *saga.Env
@@ -28,7 +28,7 @@ type localNode struct {
 	db        int
 	proto     uint8
 	events    []string // "event key@db"
-	onRequest func()   // runs while an order is on its way
+	onRequest func()   // called before each coordinator request is delivered
 }
 
 type localEffects localNode
@@ -39,10 +39,10 @@ func (n *localEffects) Notify(db int, _ engine.Class, event string, key []byte) 
 
 func (n *localEffects) Wound(engine.SagaID) {}
 
-// selectRow stands for the gateway's SELECT.
+// selectSpec stands in for the gateway's SELECT command.
 var selectSpec = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
-// localConn stands for a gateway's connection.
+// localConn stands in for a gateway connection.
 type localConn struct{}
 
 func (localConn) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Writer, _ *saga.Tx) {
@@ -78,7 +78,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 			t.Fatal(err)
 		}
 	}
-	for _, h := range handles { // the mailbox starts with a message of its own
+	for _, h := range handles { // wait for each mailbox to process its startup message
 		for !h.Mailbox.TryLock() {
 		}
 		h.Mailbox.Unlock()
@@ -89,7 +89,7 @@ func newLocalNode(t testing.TB, shards int) *localNode {
 	return n
 }
 
-// topLevel leaves out subcommands whose containers are elsewhere.
+// topLevel returns the specs that are not subcommands of a shard command.
 func topLevel(specs []*command.Spec) (top []*command.Spec) {
 	for _, r := range specs {
 		contained := slices.ContainsFunc(shard.Commands(), func(c engine.Command) bool { return slices.Contains(c.Spec.Subs, r) })
@@ -100,8 +100,8 @@ func topLevel(specs []*command.Spec) (top []*command.Spec) {
 	return top
 }
 
-// do runs a line of words, "" being an empty one, and returns its reply with
-// spaces for line breaks.
+// do runs a line of space-separated arguments, in which "" denotes an empty argument. It returns the reply with line
+// breaks replaced by spaces.
 func (n *localNode) do(line string) string {
 	n.t.Helper()
 	fields := strings.Fields(line)
@@ -162,7 +162,7 @@ func (n *localNode) expectEvents(want ...string) {
 	n.events = nil
 }
 
-// exec runs lines as one transaction.
+// exec runs the command lines as one transaction.
 func (n *localNode) exec(watches []saga.Watch, lines ...string) string {
 	n.t.Helper()
 	out := &reply.Writer{Proto: n.proto}
@@ -182,7 +182,7 @@ func (n *localNode) exec(watches []saga.Watch, lines ...string) string {
 	return flattenReply(out)
 }
 
-// watch begins to watch a key.
+// watch starts watching a key.
 func (n *localNode) watch(db int, key string) saga.Watch {
 	n.t.Helper()
 	out := &reply.Writer{}

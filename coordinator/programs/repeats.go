@@ -55,23 +55,24 @@ func reduceRepeats(keys [][]byte, keep func(n int) int) [][]byte {
 	return kept
 }
 
-// A set operation can look the members of its first input up in each other input, or read that input instead. Lookups
-// cost the bytes of the first input again for every other one, whereas reading costs only what is stored there.
+// A set operation can either look up the members of its first input in each other input, or read the other inputs.
+// Lookups send the first input again for every other input, whereas a read costs only the size of the input that is
+// read.
 const (
-	// fewLookups is the number of inputs up to which lookups are acceptable whatever they cost.
+	// fewLookups is the number of inputs up to which lookups are used regardless of their cost.
 	fewLookups = 4
-	// lookupBytesPerElement is how many bytes may be looked up for each element that then need not be read.
+	// lookupBytesPerElement is the number of looked-up bytes that costs as much as reading one element.
 	lookupBytesPerElement = 256
 )
 
-// maxRepeatedElements is how many scores ZUNION and ZINTER may aggregate for repeated inputs, in addition to as many as
-// the distinct inputs have. Repeated inputs cannot be dropped there, because each occurrence adds to the scores. Their
-// members are not read again, so the length of the members does not matter.
+// maxRepeatedElements is the number of scores that ZUNION and ZINTER may aggregate for repeated inputs, beyond the
+// total size of the distinct inputs. Repeated inputs cannot be dropped, because each occurrence contributes to the
+// scores. Their members are not read again, so member length does not matter.
 const maxRepeatedElements = 1 << 20
 
 const errRepeatedInputs reply.Error = "ERR too many elements in repeated input keys"
 
-// repeatsTooMuch reports whether the inputs, whose sizes are known, exceed maxRepeatedElements.
+// exceedsRepeatLimit reports whether the inputs exceed maxRepeatedElements. Their sizes must already be known.
 func (q *zsetQuery) exceedsRepeatLimit() bool {
 	var repeated, distinct int64
 	for i := range q.inputs {

@@ -10,8 +10,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// TestRoundTrips: where the keys are known beforehand and their values are small, a command has its reply after one round
-// if it only reads, and after two if it writes.
+// TestRoundTrips verifies that a command with known keys and small values replies after one round trip if it only
+// reads, and after two if it writes.
 func TestRoundTrips(t *testing.T) {
 	n := newLocalNode(t, 8)
 	for _, line := range []string{
@@ -20,7 +20,7 @@ func TestRoundTrips(t *testing.T) {
 	} {
 		n.do(line)
 	}
-	topo := *n.env.Topology.Load() // the coordinator is on another node
+	topo := *n.env.Topology.Load() // place the coordinator on another node
 	topo.Self, topo.Members = 2, append(topo.Members, topology.Member{Number: 2, IncarnationID: 2})
 	n.env.Topology = topology.NewStore(&topo)
 	for i, line := range []string{
@@ -43,7 +43,7 @@ func TestRoundTrips(t *testing.T) {
 			limit = 1
 		}
 		if rounds > limit {
-			t.Errorf("%s: %q, and the reply %s", line, d.kinds, d.reply)
+			t.Errorf("%s: too many rounds: %q, reply %s", line, d.kinds, d.reply)
 		}
 	}
 }

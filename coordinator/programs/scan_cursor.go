@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// parseCursor reads a cursor as C's strtoul does, which takes a sign.
+// parseCursor parses a cursor like C's strtoul, which accepts a sign.
 func parseCursor(arg []byte) (cursor uint64, ok bool) {
 	digits := bytes.TrimPrefix(arg, []byte{'+'})
 	negative := len(digits) == len(arg) && len(arg) > 0 && arg[0] == '-'
@@ -30,5 +30,5 @@ func parseCursor(arg []byte) (cursor uint64, ok bool) {
 	return cursor, true
 }
 
-// Cursors of SCAN must stay below 2^53: some clients keep them as doubles.
+// SCAN cursors must stay below 2^53, because some clients store them as doubles.
 const _ = uint64(1<<53) - uint64(slot.Count)<<data.ScanBits

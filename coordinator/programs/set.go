@@ -17,8 +17,7 @@ var setCommands = []saga.Command{
 	{Spec: &sunionstoreSpec, Run: sunionstore},
 }
 
-// setReplied tells whether b is a step's answer and not an error, which it
-// passes on.
+// checkStepReply reports whether the step reply b is not an error. If it is one, it forwards the error to the client.
 func checkStepReply(t *saga.Tx, b []byte) bool {
 	if b[0] != '-' {
 		return true
@@ -28,19 +27,20 @@ func checkStepReply(t *saga.Tx, b []byte) bool {
 	return false
 }
 
-// setInput is a set that a command reads.
+// setInput is one input of a set operation.
 type setInput struct {
 	key     []byte
 	size    int64
-	members set.Members // nil: they are at its shard
+	members set.Members // nil until fetched from the shard
 }
 
-// Up to fewMembers of a set travel at once, instead of their number, if another command may do without them, and up to
-// mostMembers if not, where calls of other clients wait too.
+// These limits are the largest sets for which the first step returns the members instead of just the count.
+// maxEagerMembers applies if the command may not need the members. maxEagerMembersFullRead applies if it reads them all
+// anyway, and is still bounded because other clients' calls may be waiting on the same round.
 var maxEagerMembers, maxEagerMembersFullRead = []byte("512"), []byte("16384")
 
-// measureSets returns the sets at keys. If steps travel, small ones are brought with the first round. ok is false, and the
-// error is written, if a key holds another type.
+// measureSets returns the sets at keys with their sizes. When steps may run on other nodes, it also fetches the members
+// of small sets in the same round. If a key holds another type, it writes the error and ok is false.
 func measureSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	if t.Mode().Coordinated() {
 		return querySets(t, set.SmallMembersStep, maxEagerMembers, keys)
@@ -48,12 +48,13 @@ func measureSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	return querySets(t, "scard", nil, keys)
 }
 
-// openSets returns the sets at keys, which will all be read, or writes the error. Those that are not large have their members.
+// openSets is like measureSets for sets that will be read in full. It fetches the members of all but large sets.
 func openSets(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	return querySets(t, set.SmallMembersStep, maxEagerMembersFullRead, keys)
 }
 
-// readSets brings the members of sets that have none yet, all in one round if the sets are not large. total is their size.
+// readSets fetches the members of the sets that do not have them yet, in one round unless the sets are large. total is
+// their combined size.
 func readSets(t *saga.Tx, sets []setInput, total int) {
 	long := t.Mode().NeedsSlicing(total)
 	var steps []saga.Step
@@ -77,7 +78,7 @@ func readSets(t *saga.Tx, sets []setInput, total int) {
 	}
 }
 
-// sizeOf returns how many members sets have together.
+// totalMembers returns the combined size of the sets.
 func totalMembers(sets []setInput) (n int) {
 	for i := range sets {
 		n += int(sets[i].size)
@@ -85,8 +86,8 @@ func totalMembers(sets []setInput) (n int) {
 	return n
 }
 
-// askSets runs a command on each of keys that replies with the members of a set or their number. most is its argument behind
-// the key, nil: it has none.
+// querySets runs the named command on each key. The command must reply with either the members of a set or their count.
+// If limit is not nil, it is passed as the argument after the key.
 func querySets(t *saga.Tx, name string, limit []byte, keys [][]byte) (sets []setInput, ok bool) {
 	argc := 2
 	if limit != nil {
@@ -114,10 +115,10 @@ func querySets(t *saga.Tx, name string, limit []byte, keys [][]byte) (sets []set
 	return sets, true
 }
 
-// noMembers is the outcome of set algebra that is empty.
+// noMembers is the empty result of a set operation.
 var noMembers = set.Members("*0\r\n")
 
-// all returns the members of the set.
+// readAll returns the members of the set, fetching them if necessary.
 func (in *setInput) readAll(t *saga.Tx) set.Members {
 	if in.members != nil {
 		return in.members
@@ -128,10 +129,10 @@ func (in *setInput) readAll(t *saga.Tx) set.Members {
 	return t.DoOne(t.Find("smembers"), nil, in.key)
 }
 
-// memberBytes is about how many bytes a member has in a reply.
+// typicalMemberBytes is the estimated size of a member in a reply.
 const typicalMemberBytes = 16
 
-// filter returns those of members that filter, a step of package set, leaves at the set.
+// filter returns the members that pass the given step, set.InterStep or set.DiffStep, applied to this set.
 func (in *setInput) filter(t *saga.Tx, filter string, members set.Members) set.Members {
 	if in.members == nil {
 		if t.Mode().NeedsSlicing(members.Parse().Left) {
@@ -152,15 +153,14 @@ func (in *setInput) filter(t *saga.Tx, filter string, members set.Members) set.M
 	return left.End('*')
 }
 
-// writeMembers replies with the outcome of a command.
+// writeMembers replies with the result of a set operation.
 func writeMembers(t *saga.Tx, members set.Members) {
 	r := members.Parse()
 	t.Out.Set(r.Left)
 	t.Out.Raw(r.Rest())
 }
 
-// storeMembers makes the outcome of a STORE command the value of its
-// destination, and replies with its size.
+// storeMembers stores the result of a set operation in the destination key and replies with its size.
 func storeMembers(t *saga.Tx, members set.Members) {
 	n := members.Parse().Left
 	t.Out.Int(int64(n))
@@ -176,7 +176,7 @@ func storeMembers(t *saga.Tx, members set.Members) {
 	t.DoAtPrepare(steps)
 }
 
-// wholeSet replies with the only set of a command, as it is.
+// replyWithSet replies with all members of the command's only set.
 func replyWithSet(t *saga.Tx) {
 	steps := t.Steps(1)
 	steps[0] = saga.Step{Cmd: t.Find("smembers"), Args: [][]byte{nil, t.Args[1]}, Key: 1}

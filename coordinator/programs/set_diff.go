@@ -15,8 +15,8 @@ var sdiffSpec = command.Spec{
 	Number:     187,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "The members of the first set that no other set has",
-	Complexity: "O(N), N the members of all sets",
+	Summary:    "Returns the members of the first set that are in none of the other sets",
+	Complexity: "O(N), where N is the total number of members in all sets",
 	Arity:      -2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSet,
@@ -35,8 +35,8 @@ var sdiffstoreSpec = command.Spec{
 	Number:     188,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "SDIFF, stored in a key",
-	Complexity: "O(N), N the members of all sets",
+	Summary:    "Runs SDIFF and stores the result in a key",
+	Complexity: "O(N), where N is the total number of members in all sets",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatSet,
@@ -67,8 +67,8 @@ func sdiffstore(t *saga.Tx) {
 	}
 }
 
-// difference returns the members of the first set that no other has, in its
-// order. ok is false, and the error is written, if a key holds another type.
+// difference returns the members of the first set that are in no other set, in their original order. If a key holds
+// another type, it writes the error and ok is false.
 func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 	if hasRepeats(keys[1:]) {
 		keys = append(keys[:1:1], distinctKeys(keys[1:])...)
@@ -88,13 +88,13 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 		}
 	}
 	members = first.readAll(t)
-	// Reading a member of another set and indexing it costs about twice as much
-	// as looking up one of the first set; the last lookup is always needed.
+	// Reading and indexing a member of another set costs about twice as much as looking up a member of the first set.
+	// One pass of lookups is needed either way.
 	longMembers := len(others) > fewLookups && sum*lookupBytesPerElement < int64(len(others))*int64(len(members))
 	if longMembers || 2*sum < int64(len(others)-1)*first.size {
 		return subtractByReading(t, members, others), true
 	}
-	// The larger a set is, the more it is likely to take away.
+	// Larger sets go first, because they are likely to remove more members.
 	slices.SortStableFunc(others, func(a, b setInput) int { return cmp.Compare(b.size, a.size) })
 	for i := range others {
 		if r := members.Parse(); r.Left == 0 {
@@ -105,8 +105,8 @@ func difference(t *saga.Tx, keys [][]byte) (members set.Members, ok bool) {
 	return members, true
 }
 
-// subtractRead reads the other sets whole and takes them away from members in
-// one pass: for many sets that are small beside the first.
+// subtractByReading reads the other sets in full and removes their members from members in one pass. It suits many sets
+// that are small compared with the first.
 func subtractByReading(t *saga.Tx, members set.Members, others []setInput) set.Members {
 	total := totalMembers(others)
 	readSets(t, others, total)

@@ -9,25 +9,25 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// memberIndex finds members in the array that a set.Builder is building: an
-// open-addressed table of offsets, with no allocation for a member. It is seeded,
-// so that no client can choose members that all collide.
+// memberIndex finds members in the array that a set.Builder is building. It is an open-addressed table of offsets and
+// does not allocate per member. The hash is seeded, so that clients cannot choose members that all collide.
 type memberIndex struct {
-	buckets []uint64 // 0: free; else tag<<offsetBits | offset + 1
+	buckets []uint64 // 0 if empty, otherwise tag<<offsetBits | offset + 1
 	mask    uint64
 	seed    uint64
 }
 
-// offsetBits is how many bits a bucket has for an offset. That is enough for a TiB of reply.
+// offsetBits is the number of bits of a bucket that hold the offset, enough for a reply of 1 TiB.
 const offsetBits = 40
 
-// newMemberIndex returns an index that has room for n members.
+// newMemberIndex returns an index with capacity for n members.
 func newMemberIndex(t *saga.Tx, n int) memberIndex {
 	buckets := emptyBuckets(t, n)
 	return memberIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Now)}
 }
 
-// bucketsOf returns free buckets for an index of n things, which are at most half full. The next call uses them again.
+// emptyBuckets returns enough empty buckets to index n entries at a load factor of at most one half. The next call may
+// reuse their memory.
 func emptyBuckets(t *saga.Tx, n int) []uint64 {
 	size := 1 << bits.Len(uint(2*n))
 	if size > maxReusedBuckets {
@@ -36,10 +36,11 @@ func emptyBuckets(t *saga.Tx, n int) []uint64 {
 	return t.Index(size)
 }
 
-// keptIndex is the largest index whose memory is kept.
+// maxReusedBuckets is the size of the largest index whose memory is reused.
 const maxReusedBuckets = 4096
 
-// find returns the bucket of a member of the array at base, or the free one for it, and the member's tag.
+// find returns the bucket that holds member, or the empty bucket where it belongs, and the member's tag. Offsets are
+// relative to base.
 func (x *memberIndex) find(base, member, encoded []byte) (bucket *uint64, tag uint64) {
 	h := xxh3.HashSeed(member, x.seed)
 	tag = h >> offsetBits
@@ -48,14 +49,14 @@ func (x *memberIndex) find(base, member, encoded []byte) (bucket *uint64, tag ui
 		if *bucket == 0 {
 			return bucket, tag
 		}
-		// The encoded form begins with the length, so an equal prefix is the whole member.
+		// The encoded form starts with the length, so a matching prefix means that the whole member matches.
 		if *bucket>>offsetBits == tag && bytes.HasPrefix(base[*bucket&(1<<offsetBits-1)-1:], encoded) {
 			return bucket, tag
 		}
 	}
 }
 
-// addAll appends and indexes those of members that the array does not have.
+// addAll appends to b, and indexes, the members that b does not contain yet.
 func (x *memberIndex) addAll(b *set.Builder, members set.Members) {
 	for r := members.Parse(); r.Left > 0; {
 		member, encoded := r.Next()
@@ -67,7 +68,7 @@ func (x *memberIndex) addAll(b *set.Builder, members set.Members) {
 	}
 }
 
-// addFrom indexes members where they are, for find with their array as its base.
+// indexInPlace indexes members without copying them. Pass the same array to find as its base.
 func (x *memberIndex) indexInPlace(members set.Members) {
 	for r := members.Parse(); r.Left > 0; {
 		at := len(members) - len(r.Rest())
@@ -78,7 +79,8 @@ func (x *memberIndex) indexInPlace(members set.Members) {
 	}
 }
 
-// addOthers is addAll for the last set, whose members differ from each other.
+// appendMissing is like addAll but does not index the members. It is used for the last set, whose members are distinct
+// from each other.
 func (x *memberIndex) appendMissing(b *set.Builder, members set.Members) {
 	r := members.Parse()
 	if b.Len == 0 {

@@ -18,8 +18,8 @@ var sinterSpec = command.Spec{
 	Number:     196,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "The members that all sets have",
-	Complexity: "O(N*M) at worst, N the members of the smallest set and M the sets",
+	Summary:    "Returns the members common to all the given sets",
+	Complexity: "Up to O(N*M), where N is the size of the smallest set and M is the number of sets",
 	Arity:      -2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSet,
@@ -38,8 +38,8 @@ var sintercardSpec = command.Spec{
 	Number:     197,
 	Group:      command.GroupSet,
 	Since:      "7.0.0",
-	Summary:    "How many members all sets have in common, up to a limit",
-	Complexity: "O(N*M) at worst, N the members of the smallest set and M the sets",
+	Summary:    "Counts the members common to all the given sets, up to an optional limit",
+	Complexity: "Up to O(N*M), where N is the size of the smallest set and M is the number of sets",
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSet,
@@ -59,8 +59,8 @@ var sinterstoreSpec = command.Spec{
 	Number:     198,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "SINTER, stored in a key",
-	Complexity: "O(N*M) at worst, N the members of the smallest set and M the sets",
+	Summary:    "Runs SINTER and stores the result in a key",
+	Complexity: "Up to O(N*M), where N is the size of the smallest set and M is the number of sets",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatSet,
@@ -121,7 +121,7 @@ func sintercard(t *saga.Tx) {
 	t.Out.Int(n)
 }
 
-// parseIntercard reads numkeys, keys and LIMIT (0: none), or writes the error.
+// parseIntercard parses numkeys, the keys and LIMIT, where 0 means no limit. On failure it writes the error reply.
 func parseIntercard(t *saga.Tx) (keys [][]byte, limit int64, ok bool) {
 	n, ok := num.ParseInt(t.Args[1])
 	if !ok || n < 1 {
@@ -146,8 +146,8 @@ func parseIntercard(t *saga.Tx) (keys [][]byte, limit int64, ok bool) {
 	return keys, limit, true
 }
 
-// bySize returns the sets at keys without repetitions, the smallest first; of sets of one size, in the order of names. None
-// are returned if a set is empty. ok is false, and the error is written, if a key holds another type.
+// setsBySize returns the distinct sets at keys, ordered by size and then by key. It returns no sets if any of them is
+// empty. If a key holds another type, it writes the error and ok is false.
 func setsBySize(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	sets, ok = measureSets(t, distinctKeys(keys))
 	if !ok || slices.ContainsFunc(sets, func(in setInput) bool { return in.size == 0 }) {
@@ -159,8 +159,8 @@ func setsBySize(t *saga.Tx, keys [][]byte) (sets []setInput, ok bool) {
 	return sets, true
 }
 
-// intersection returns the members of the first set that all others have, in its
-// order; none if there are no sets.
+// intersection returns the members of the first set that are in all other sets, in their original order. The result is
+// empty if there are no sets.
 func intersection(t *saga.Tx, sets []setInput) set.Members {
 	if len(sets) == 0 {
 		return noMembers
@@ -168,7 +168,7 @@ func intersection(t *saga.Tx, sets []setInput) set.Members {
 	return filterAll(t, sets[0].readAll(t), sets[1:])
 }
 
-// filterAll returns those of members that all sets have.
+// filterAll returns the members that are in all of the given sets.
 func filterAll(t *saga.Tx, members set.Members, sets []setInput) set.Members {
 	for i := range sets {
 		if r := members.Parse(); r.Left == 0 {
@@ -179,12 +179,11 @@ func filterAll(t *saga.Tx, members set.Members, sets []setInput) set.Members {
 	return members
 }
 
-// intercardChunk is how many members of the smallest set are tried at once: a
-// part of a table that a scan visits once. The first try is only twice the limit,
-// as that is often enough.
+// intercardChunk is the number of members of the smallest set that are scanned and tested per round. The first round
+// tests at most twice the limit, because that is often enough.
 const intercardChunk = 1000
 
-// limitedCard counts common members until there are limit of them.
+// limitedCard counts the members common to all sets and stops once it has found at least limit.
 func limitedCard(t *saga.Tx, sets []setInput, limit int64) (n int64) {
 	cursor, count := []byte("0"), min(intercardChunk, 2*limit)
 	for {

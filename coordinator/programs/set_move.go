@@ -41,7 +41,7 @@ func smove(t *saga.Tx) {
 	if !checkStepReply(t, has) {
 		return
 	}
-	if other[0] == '-' { // which does not matter where there is no source
+	if other[0] == '-' { // a destination of the wrong type is ignored if the source does not exist
 		if sets, ok := measureSets(t, t.Args[1:2]); ok && sets[0].size == 0 {
 			t.Out.Int(0)
 			return

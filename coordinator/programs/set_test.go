@@ -52,7 +52,7 @@ func TestSetStore(t *testing.T) {
 	n.expect("SCARD d", ":0")
 	n.expect("SINTERSTORE d a none", ":0")
 	n.expectEvents("sunionstore d@0", "sinterstore d@0", "sdiffstore d@0", "del d@0")
-	n.expect("SINTERSTORE a a b", ":1") // the destination is a source
+	n.expect("SINTERSTORE a a b", ":1") // the destination is also a source
 	n.expect("SMEMBERS a", "*1 $1 3")
 	n.expect("SUNIONSTORE c b", ":2")
 	n.proto = reply.RESP3
@@ -119,7 +119,7 @@ func TestSMove(t *testing.T) {
 	n.expect("SMEMBERS c", "*1 $1 x")
 }
 
-// algebraModel computes an outcome with maps.
+// algebraModel computes the expected result of a set operation using maps.
 func algebraModel(op string, sets []map[string]bool) (outcome []string) {
 	all := map[string]bool{}
 	for _, s := range sets {
@@ -153,7 +153,7 @@ func sortedMembers(b string) (members []string) {
 	return members
 }
 
-// TestSetAlgebraModel tries sets of very different sizes and kinds.
+// TestSetAlgebraModel compares set operations with a model, using sets of widely varying sizes and encodings.
 func TestSetAlgebraModel(t *testing.T) {
 	n := newLocalNode(t, 3)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -181,7 +181,7 @@ func TestSetAlgebraModel(t *testing.T) {
 				rt.Fatalf("%s %s = %v, want %v", op, all, got, want)
 			}
 			if got := n.do(op + "STORE d " + all); got != fmt.Sprintf(":%d", len(want)) {
-				rt.Fatalf("%sSTORE replies %s, want %d", op, got, len(want))
+				rt.Fatalf("%sSTORE returned %s, want %d", op, got, len(want))
 			}
 			if got := sortedMembers(n.do("SMEMBERS d")); !slices.Equal(got, want) {
 				rt.Fatalf("%sSTORE stored %v, want %v", op, got, want)
@@ -195,7 +195,7 @@ func TestSetAlgebraModel(t *testing.T) {
 	})
 }
 
-// TestLimitedCardOfLargeSets walks a table in several chunks.
+// TestSInterCardLimitOnLargeSets covers SINTERCARD with LIMIT on sets that take several chunks to read.
 func TestSInterCardLimitOnLargeSets(t *testing.T) {
 	n := newLocalNode(t, 3)
 	for i := range 20 {
@@ -212,9 +212,9 @@ func TestSInterCardLimitOnLargeSets(t *testing.T) {
 	}
 }
 
-// TestMemberIndex fills half of the places, as much as it ever does.
+// TestMemberIndex fills half of the buckets, which is the maximum load of the index.
 func TestMemberIndex(t *testing.T) {
-	const n = 15 // in 32 places
+	const n = 15 // in 32 buckets
 	x, b := newMemberIndex(&saga.Tx{Now: 1}, n), set.NewBuilder(nil, 2*n)
 	all := fmt.Sprintf("*%d\r\n", n)
 	for i := range n {
@@ -229,13 +229,14 @@ func TestMemberIndex(t *testing.T) {
 	}
 }
 
-// TestMemberIndexOfEqualTags puts "a" where a member with the tag of "b" would be.
+// TestMemberIndexTagCollision stores "a" in the bucket of "b", with the tag of "b", and verifies that a lookup of "b"
+// does not match it.
 func TestMemberIndexTagCollision(t *testing.T) {
 	x, base := newMemberIndex(&saga.Tx{Now: 1}, 2), []byte("$1\r\na\r\n")
 	b, encoded := []byte("b"), []byte("$1\r\nb\r\n")
 	bucket, tag := x.find(base, b, encoded)
 	*bucket = tag<<offsetBits | 1
 	if bucket, _ = x.find(base, b, encoded); *bucket != 0 {
-		t.Error("another member with the same tag is taken for it")
+		t.Error("lookup matched a different member with the same tag")
 	}
 }

@@ -16,8 +16,8 @@ var sunionSpec = command.Spec{
 	Number:     214,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "The members that any of the sets has",
-	Complexity: "O(N), N the members of all sets",
+	Summary:    "Returns the members that are in at least one of the given sets",
+	Complexity: "O(N), where N is the total number of members in all sets",
 	Arity:      -2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSet,
@@ -36,8 +36,8 @@ var sunionstoreSpec = command.Spec{
 	Number:     215,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "SUNION, stored in a key",
-	Complexity: "O(N), N the members of all sets",
+	Summary:    "Runs SUNION and stores the result in a key",
+	Complexity: "O(N), where N is the total number of members in all sets",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatSet,
@@ -68,7 +68,7 @@ func sunionstore(t *saga.Tx) {
 	switch {
 	case !ok:
 	case t.Mode().NeedsSlicing(totalMembers(sets)) && !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, to) }):
-		union := chunkedSetWriter{t: t, key: to} // which finds what comes twice
+		union := chunkedSetWriter{t: t, key: to} // the destination set removes duplicates
 		for i := range sets {
 			sets[i].eachChunk(t, union.add)
 		}
@@ -80,13 +80,12 @@ func sunionstore(t *saga.Tx) {
 	}
 }
 
-// sortedMost is up to how many members integers are sorted, which is about
-// where Redis's union is an intset.
+// maxSortedUnion is the largest union of integers that is returned sorted. Up to about this size, Redis builds the
+// union as an intset.
 const maxSortedUnion = 1024
 
-// writeUnion writes what the sets have together: integers, if not
-// many, ascending; else in the order of sets, the largest set last, because what
-// comes last need not be indexed.
+// writeUnion writes the union of the sets. A small union of integers is written in ascending order. Otherwise members
+// appear set by set, with the largest set last because the last set does not need to be indexed.
 func writeUnion(t *saga.Tx, w *reply.Writer, sets []setInput) {
 	total, limit, largest := 0, 0, 0
 	readSets(t, sets, totalMembers(sets))
@@ -111,7 +110,7 @@ func writeUnion(t *saga.Tx, w *reply.Writer, sets []setInput) {
 	w.Buf = found.End(setTypeByte(w))
 }
 
-// setKind is the type byte of a set's header.
+// setTypeByte returns the RESP type byte for a set reply.
 func setTypeByte(w *reply.Writer) byte {
 	if w.Resp3() {
 		return '~'
@@ -119,8 +118,8 @@ func setTypeByte(w *reply.Writer) byte {
 	return '*'
 }
 
-// writeSortedUnion writes the union if all members, total of them before
-// repetitions are taken out, are integers.
+// writeSortedUnion writes the union in ascending order if all members are integers, and reports whether it did. total
+// is the number of members before duplicates are removed.
 func writeSortedUnion(w *reply.Writer, sets []setInput, total int) bool {
 	var ints []int64
 	for i := range sets {

@@ -13,28 +13,29 @@ import (
 )
 
 const (
-	// sortPart is how many elements SORT reads, or looks up keys for, in one round. That takes a shard a few
-	// milliseconds at most.
+	// sortChunk is the number of elements that SORT reads, or looks up keys for, in one round. It keeps a shard busy
+	// for a few milliseconds at most.
 	sortChunk = 1 << 14
-	// sortLoop is how many elements and keys a SORT may have while it runs on an event loop, or owns its shards.
+	// maxInlineSort is the number of elements and looked-up keys that a SORT may process while it runs on an event loop
+	// or holds mailbox locks.
 	maxInlineSort = 1 << 15
-	// storePart is about how many bytes of a list are stored in one step.
+	// storeChunkBytes is the approximate number of bytes of the result list that one step stores.
 	storeChunkBytes = 1 << 20
 )
 
 const errSortScores reply.Error = "ERR One or more scores can't be converted into double"
 
-// sorting is one run of SORT. It reads the elements, then the keys of BY for all of them, and then the keys of
-// GET for the elements that are in the reply. If that is all elements, and they are few, it reads the keys of
-// BY and GET in one round.
+// sorter is one execution of SORT. It reads the elements, then the BY keys of all elements, and then the GET keys of
+// the elements that appear in the reply. If the reply includes all elements and there are few of them, it reads the BY
+// and GET keys in one round.
 type sorter struct {
 	t       *saga.Tx
 	scratch *sortScratch
 	sortQuery
-	elements reply.Writer // bulk strings
-	offsets  []int        // where each begins
-	order    []sortItem   // nil: they keep their order
-	found    reply.Writer // values that the last round has found
+	elements reply.Writer // the elements as bulk strings
+	offsets  []int        // offset of each element in elements
+	order    []sortItem   // nil if the elements keep their original order
+	found    reply.Writer // values fetched in the last round
 	excess   int          // see sortLookupBytes
 }
 
@@ -50,7 +51,7 @@ func sortElements(t *saga.Tx) {
 	}
 	s.run()
 	scratch.at, scratch.elements, scratch.found = s.offsets, s.elements.Buf, s.found.Buf
-	putSortScratch(scratch) // not after a panic
+	putSortScratch(scratch) // deliberately skipped after a panic
 }
 
 func (s *sorter) run() {
@@ -85,11 +86,11 @@ func (s *sorter) run() {
 	out.end()
 }
 
-// load reads the elements, and adapts the query to their type. false: it has replied with an error.
+// load reads the elements and adapts the query to the type of the key. It returns false if it wrote an error reply.
 func (s *sorter) load() bool {
 	t := s.t
 	skip, count, reverse := int64(0), int64(-1), int64(0)
-	if s.unsorted { // of a list or sorted set only the window needs to be read
+	if s.unsorted { // for a list or sorted set, only the LIMIT range needs to be read
 		if skip, count = s.skip, s.count; s.desc {
 			reverse = 1
 		}
@@ -125,7 +126,7 @@ func (s *sorter) load() bool {
 	}
 }
 
-// lookups returns how many keys are looked for of each element.
+// lookupsPerElement returns the number of keys that are looked up for each element.
 func (s *sorter) lookupsPerElement() int {
 	patterns := slices.Clone(s.gets)
 	if s.by != nil {
@@ -134,9 +135,8 @@ func (s *sorter) lookupsPerElement() int {
 	return len(planLookups(nil, patterns))
 }
 
-// suit makes the query what it means for a value of this type: where nothing is sorted
-// a list or sorted set has been read as far as it is wanted, and a set, which has no
-// order of its own that others would find again, is sorted all the same for those.
+// adaptToType adjusts an unsorted query to the type of the key. For a list or sorted set, load has already applied
+// LIMIT. A set has no reproducible order, so it is sorted anyway if the result is stored or returned to a script.
 func (s *sorter) adaptToType(kind keyspace.Kind) {
 	switch {
 	case !s.unsorted:
@@ -147,7 +147,7 @@ func (s *sorter) adaptToType(kind keyspace.Kind) {
 	}
 }
 
-// window returns the range of the order that is in the reply.
+// window returns the range of positions in the sorted order that appear in the reply.
 func (s *sorter) window() (from, end int) {
 	n := int64(len(s.offsets))
 	from, end = int(min(s.skip, n)), int(n)
@@ -157,7 +157,7 @@ func (s *sorter) window() (from, end int) {
 	return from, end
 }
 
-// element returns the index of the element at a position of the order.
+// element returns the index of the element at position pos in the sorted order.
 func (s *sorter) element(pos int) int {
 	if s.order == nil {
 		return pos
@@ -170,8 +170,8 @@ func (s *sorter) text(element int) []byte {
 	return text
 }
 
-// write gives what is asked for of the places from … end to out. at tells by place
-// and element where in the list of a lookup it stands.
+// write sends the results for positions [from, end) to out. at maps a position and its element to the index of the
+// element's values in a lookup.
 func (s *sorter) write(out sortOutput, plan []*sortLookup, from, end int, at func(pos, element int) int) {
 	if s.store == nil && len(plan) > 0 {
 		s.t.Out.Buf = slices.Grow(s.t.Out.Buf, len(s.found.Buf))
@@ -194,15 +194,15 @@ func (s *sorter) write(out sortOutput, plan []*sortLookup, from, end int, at fun
 	}
 }
 
-// sortOutcome takes what SORT has found, n values, each as it is and encoded, nil if
-// there is none.
+// sortOutput receives the n values that a SORT produces. Each value is passed both raw and RESP-encoded, and both are
+// nil for a missing value.
 type sortOutput interface {
 	begin(n int)
 	add(text, encoded []byte)
 	end()
 }
 
-// sortReply is the outcome for a client.
+// sortReply is the sortOutput that writes to the client.
 type sortReply struct{ w *reply.Writer }
 
 func (o *sortReply) begin(n int) { o.w.Array(n) }
@@ -217,8 +217,8 @@ func (o *sortReply) add(text, encoded []byte) {
 
 func (o *sortReply) end() {}
 
-// sortStore is the outcome that becomes a list. Nothing is stored before all is read,
-// as the list may take the place of what is read.
+// sortStore is the sortOutput for the STORE option. It stores nothing until everything has been read, because the
+// destination may be one of the keys being read.
 type sortStore struct {
 	t     *saga.Tx
 	key   []byte
@@ -230,7 +230,7 @@ type sortStore struct {
 }
 
 func (o *sortStore) begin(n int) {
-	const usual = 8 // bytes
+	const usual = 8 // typical element size in bytes
 	o.n, o.parts = n, []argbuf.Packed{make(argbuf.Packed, 0, min(n*usual, storeChunkBytes))}
 }
 

@@ -8,31 +8,31 @@ import (
 	"github.com/troupedb/troupe/shard/types/hash"
 )
 
-// lookup is the keys that patterns make of elements, one of each, and the fields that are
-// wanted of them: patterns that differ in the field only share it.
+// sortLookup describes the key that a pattern derives from each element, and the hash fields to read from that key.
+// Patterns that differ only in the field share one sortLookup.
 type sortLookup struct {
 	prefix, suffix []byte
-	fields         [][]byte // nil: the keys are strings'
-	offsets        []int    // where what was found begins, in the order of the elements
-	// last is the value that was returned last. Patterns ask for the fields of a key in order, so the search for the
-	// next one continues from there.
+	fields         [][]byte // nil if the keys hold strings
+	offsets        []int    // offset of each element's fetched values, in element order
+	// last locates the value returned most recently. Patterns request the fields of a key in order, so the search for
+	// the next value continues from there.
 	last struct{ i, nth, at int }
 }
 
-// sortLookupBytes is how many bytes the names and the weight of one lookup may have for free. A long pattern or value can
-// be repeated for any number of elements, so all bytes beyond that count toward the reply limit together.
+// sortLookupBytes is the allowance in bytes for the names and the weight of one lookup. A long pattern or value can be
+// repeated for any number of elements, so all bytes beyond the allowance count toward the reply limit.
 const sortLookupBytes = 128
 
-// charge accounts for n lookups that take so many bytes together, and aborts the command if it exceeds the limit.
+// charge accounts for n lookups with the given total size, and aborts the command if the limit is exceeded.
 func (s *sorter) charge(n, bytes int) {
 	s.excess += max(0, bytes-n*sortLookupBytes)
 	s.t.Require(s.excess)
 }
 
-// each returns how many values there are for a key.
+// valuesPerKey returns the number of values that are fetched for each key.
 func (l *sortLookup) valuesPerKey() int { return max(1, len(l.fields)) }
 
-// lookups adds to looks what patterns need, and tells them where it is.
+// planLookups adds the lookups that patterns need to plan, and links each pattern to its lookup.
 func planLookups(plan []*sortLookup, patterns []sortPattern) []*sortLookup {
 	for i := range patterns {
 		p := &patterns[i]
@@ -56,7 +56,7 @@ func planLookups(plan []*sortLookup, patterns []sortPattern) []*sortLookup {
 	return plan
 }
 
-// look reads what looks ask for of n elements, in one round.
+// fetch runs the lookups in plan for n elements in one round.
 func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 	if n == 0 {
 		return
@@ -83,7 +83,7 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 		reads[i] = b
 	}
 	if s.found.Buf = s.found.Buf[:0]; s.alpha {
-		s.found.Buf = nil // texts of earlier rounds are still to be compared
+		s.found.Buf = nil // the weights from earlier rounds are still needed for comparisons
 	}
 	s.found.Limit(s.t.ReplyLimit())
 	runMultiKeyReads(s.t, &s.found, reads...)
@@ -95,8 +95,8 @@ func (s *sorter) fetch(plan []*sortLookup, n int, element func(i int) int) {
 	}
 }
 
-// value returns value nth of those that were found for the element at place i of the
-// list, and how it is encoded; nil if there is none.
+// value returns the nth value fetched for element i, both raw and RESP-encoded. The raw value is nil if it does not
+// exist.
 func (l *sortLookup) value(found *reply.Writer, i, nth int) (text, encoded []byte) {
 	if l.last.i != i || l.last.nth > nth {
 		l.last.i, l.last.nth, l.last.at = i, 0, l.offsets[i]

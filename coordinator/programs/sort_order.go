@@ -10,16 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// ranked is an element, and the most of what decides on its place that fits into 8
-// bytes: those with smaller keys come first, and those with equal ones are compared.
+// sortItem pairs an element with an 8-byte prefix of its sort weight. Items are ordered by key, and only ties need a
+// full comparison.
 type sortItem struct {
 	key     uint64
 	element uint32
 }
 
-// rank puts the elements into their order, as far as the places from … end need it; false:
-// one that is to be a number is none. It reads what BY names, and with together what
-// gets ask for, too.
+// rank sorts the elements far enough for positions [from, end) to be in their final order. It fetches the BY weights,
+// and with singleRound also the values for gets. It returns false if a numeric sort encounters a weight that is not a
+// number.
 func (s *sorter) rank(from, end int, gets []*sortLookup, singleRound bool) bool {
 	n := len(s.offsets)
 	order, spare := s.scratch.items(n)
@@ -38,7 +38,7 @@ func (s *sorter) rank(from, end int, gets []*sortLookup, singleRound bool) bool 
 			r.key = scoreKey(score)
 		} else {
 			if weight != nil && s.store == nil {
-				weight = trimAtNUL(weight) // strcoll sees no more
+				weight = trimAtNUL(weight) // Redis uses strcoll, which stops at NUL
 			}
 			r.key = textKey(weight)
 			if s.by != nil {
@@ -64,7 +64,7 @@ func (s *sorter) rank(from, end int, gets []*sortLookup, singleRound bool) bool 
 	return true
 }
 
-// weigh calls take with what BY names for each element.
+// fetchWeights calls setWeight with the BY weight of each element.
 func (s *sorter) fetchWeights(setWeight func(element int, weight []byte), gets []*sortLookup, singleRound bool) {
 	by := []sortPattern{*s.by}
 	if singleRound {
@@ -90,7 +90,7 @@ func (s *sorter) fetchWeights(setWeight func(element int, weight []byte), gets [
 	}
 }
 
-// settle compares the elements whose keys are equal.
+// breakTies orders the elements whose keys are equal.
 func (s *sorter) breakTies(from, end int, weights [][]byte) {
 	compare := func(a, b sortItem) int {
 		c := 0
@@ -121,7 +121,7 @@ func (s *sorter) breakTies(from, end int, weights [][]byte) {
 	}
 }
 
-// compareWeights puts what is not there before what is empty.
+// compareWeights compares two weights. A missing weight sorts before an empty one.
 func compareWeights(a, b []byte) int {
 	if a == nil || b == nil {
 		return cmp.Compare(btoi(a != nil), btoi(b != nil))
@@ -136,8 +136,8 @@ func btoi(b bool) int {
 	return 0
 }
 
-// sortScore reads a number as C's strtod does, which passes over space before it and
-// stops at a zero byte; nothing at all is 0.
+// sortScore parses a number like C's strtod, which skips leading white space and stops at a NUL byte. The empty string
+// is 0.
 func sortScore(b []byte) (score float64, ok bool) {
 	if n, isInt := num.ParseInt(b); isInt {
 		return float64(n), true
@@ -150,30 +150,29 @@ func sortScore(b []byte) (score float64, ok bool) {
 	return score, ok && (score == 0 || math.Abs(score) >= smallestNormal)
 }
 
-// smallestNormal is the least number that strtod reads without an error.
+// smallestNormal is the smallest positive number that strtod parses without reporting underflow.
 const smallestNormal = 0x1p-1022
 
-// scoreKey keeps the order of numbers.
+// scoreKey maps a score to an integer key that sorts in the same order.
 func scoreKey(score float64) uint64 {
-	bits := math.Float64bits(score + 0) // no negative zero
+	bits := math.Float64bits(score + 0) // adding 0 turns -0 into +0
 	if bits>>63 != 0 {
 		return ^bits
 	}
 	return bits | 1<<63
 }
 
-// textKey is the first bytes of a text.
+// textKey returns the first 8 bytes of text as a big-endian key.
 func textKey(text []byte) uint64 {
 	var first [8]byte
 	copy(first[:], text)
 	return binary.BigEndian.Uint64(first[:])
 }
 
-// radixFrom is from how many elements on sortRanked goes digit by digit.
+// minRadixSort is the smallest number of items for which sortByKey uses radix sort.
 const minRadixSort = 256
 
-// sortRanked sorts by keys, with spare memory for as many. Elements with equal ones may
-// be in any order.
+// sortByKey sorts list by key, using spare as scratch space of the same length. The sort is not stable.
 func sortByKey(list, spare []sortItem) {
 	if len(list) < minRadixSort {
 		slices.SortFunc(list, func(a, b sortItem) int { return cmp.Compare(a.key, b.key) })
@@ -189,7 +188,7 @@ func sortByKey(list, spare []sortItem) {
 	for digit := range counts {
 		count, shift := &counts[digit], 8*digit
 		if count[byte(from[0].key>>shift)] == uint32(len(list)) {
-			continue // all have the same
+			continue // all keys have the same digit
 		}
 		at := uint32(0)
 		for i, n := range count {

@@ -20,14 +20,14 @@ var sortSpec = command.Spec{
 	Number:     203,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "The elements of a list, set or sorted set in order, or what is found by their names",
-	Complexity: "O(N+M*log(M)), N the elements and M those returned; O(N) where nothing is sorted",
+	Summary:    "Sorts the elements of a list, set or sorted set, optionally by external keys, and returns or stores the result",
+	Complexity: "O(N+M*log(M)), where N is the number of elements and M is the number returned; O(N) if sorting is skipped",
 	Arity:      -2,
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
 	Keys: []command.KeySpec{
 		sortSourceKey, sortPatternKeys,
-		{Access: command.OW | command.Update, Notes: "The key of STORE, which may stand anywhere among the options"},
+		{Access: command.OW | command.Update, Notes: "The STORE key, which may appear anywhere among the options"},
 	},
 	Route: command.RouteSaga,
 	Args:  append(sortArgs[:len(sortArgs):len(sortArgs)], command.Arg{Name: "destination", Type: command.ArgKey, KeySpec: 2, Token: "STORE", Optional: true}),
@@ -38,8 +38,8 @@ var sortRoSpec = command.Spec{
 	Number:     204,
 	Group:      command.GroupGeneric,
 	Since:      "7.0.0",
-	Summary:    "SORT without STORE",
-	Complexity: "O(N+M*log(M)), N the elements and M those returned; O(N) where nothing is sorted",
+	Summary:    "Read-only variant of SORT",
+	Complexity: "O(N+M*log(M)), where N is the number of elements and M is the number returned; O(N) if sorting is skipped",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSet | command.CatSortedSet | command.CatList | command.CatDangerous,
@@ -50,7 +50,7 @@ var sortRoSpec = command.Spec{
 
 var (
 	sortSourceKey   = command.Key1(command.RO | command.Access)[0]
-	sortPatternKeys = command.KeySpec{Access: command.RO | command.Access, Notes: "The keys of BY and GET, whose names are made of the elements"}
+	sortPatternKeys = command.KeySpec{Access: command.RO | command.Access, Notes: "The BY and GET keys, whose names are derived from the elements"}
 )
 
 var sortArgs = []command.Arg{
@@ -68,17 +68,17 @@ var sortArgs = []command.Arg{
 	{Name: "sorting", Type: command.ArgPureToken, Token: "ALPHA", Optional: true},
 }
 
-// sortQuery is what a SORT asks for.
+// sortQuery holds the parsed options of a SORT.
 type sortQuery struct {
-	by          *sortPattern // nil: the elements themselves
-	unsorted    bool         // a BY names no keys
+	by          *sortPattern // nil sorts by the elements themselves
+	unsorted    bool         // a BY pattern has no "*", which disables sorting
 	desc, alpha bool
-	skip, count int64 // count is negative for all
+	skip, count int64 // a negative count means all
 	gets        []sortPattern
-	store       []byte // nil: the client gets the outcome
+	store       []byte // the destination key, or nil to reply with the result
 }
 
-// parseSort reads the options, or writes the error.
+// parseSort parses the options of SORT. On failure it writes the error reply.
 func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 	q.count = -1
 	readOnly := t.Cmd.Flags&command.ReadOnly != 0
@@ -132,22 +132,22 @@ func parseSort(t *saga.Tx) (q sortQuery, ok bool) {
 	return q, true
 }
 
-// maxSortGets bounds the GET options of one SORT, because the work for each element grows with their square.
+// maxSortGets limits the number of GET options in one SORT, because the work per element is quadratic in that number.
 const maxSortGets = 1024
 
 const errSortGets reply.Error = "ERR too many GET options"
 
 const errSortDenied reply.Error = " option of SORT denied due to insufficient ACL permissions."
 
-// sortPattern is the argument of a BY or GET: the name of a key, around the element, and
-// perhaps a field of the hash there.
+// sortPattern is a parsed BY or GET pattern. It consists of the parts of a key name before and after the element, and
+// an optional hash field.
 type sortPattern struct {
 	kind           patternKind
 	prefix, suffix []byte
-	field          []byte // nil: the key is a string's
+	field          []byte // nil if the key holds a string
 
-	lookup     *sortLookup // which reads the keys
-	fieldIndex int         // of its fields
+	lookup     *sortLookup // the lookup that fetches the keys
+	fieldIndex int         // index in lookup.fields
 }
 
 type patternKind uint8
@@ -155,11 +155,10 @@ type patternKind uint8
 const (
 	patternKeys     patternKind = iota
 	patternElement              // "#": the element itself
-	patternConstant             // it has no place for the element
+	patternConstant             // the pattern has no "*"
 )
 
-// readPattern splits a pattern as Redis does, which looks for its signs up to the first
-// zero byte only.
+// parseSortPattern splits a pattern. Like Redis, it looks for special characters only up to the first NUL byte.
 func parseSortPattern(b []byte) sortPattern {
 	text := trimAtNUL(b)
 	star := bytes.IndexByte(text, '*')
@@ -176,7 +175,7 @@ func parseSortPattern(b []byte) sortPattern {
 	return p
 }
 
-// cutZero returns what is before the first zero byte, which is where C's strings end.
+// trimAtNUL returns the bytes before the first NUL, which is where a C string would end.
 func trimAtNUL(b []byte) []byte {
 	if end := bytes.IndexByte(b, 0); end >= 0 {
 		return b[:end]
@@ -184,12 +183,12 @@ func trimAtNUL(b []byte) []byte {
 	return b
 }
 
-// looksUp tells whether a SORT may look at other keys than those it names.
+// sortReadsOtherKeys reports whether a SORT may read keys that are not among its arguments.
 func sortReadsOtherKeys(args [][]byte) bool {
 	return len(args) > 3 && bytes.IndexByte(bytes.Join(args[2:], nil), '*') >= 0
 }
 
-// storesNothing tells whether a SORT only reads.
+// sortIsReadOnly reports whether a SORT has no STORE option.
 func sortIsReadOnly(args [][]byte) bool {
 	for _, arg := range args[2:] {
 		if engine.IsKeyword(arg, "STORE") {

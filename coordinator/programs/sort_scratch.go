@@ -3,22 +3,21 @@ package programs
 import "slices"
 
 const (
-	// keptSortRooms is how many rooms a node keeps for the next SORTs, and keptSortBytes
-	// about how much memory one may have then.
+	// maxPooledSortScratch is the number of scratch buffers that a node keeps for reuse, and maxSortScratchBytes is the
+	// approximate size limit of each.
 	maxPooledSortScratch = 2
 	maxSortScratchBytes  = 4 << 20
 )
 
-// sortRoom is the memory in which a SORT works. It is used again: a SORT of ten thousand
-// elements needs a megabyte, and a node with little data would collect its garbage
-// after every few of them.
+// sortScratch is the working memory of a SORT. It is pooled because sorting ten thousand elements needs about a
+// megabyte, so a node with a small heap would otherwise run the garbage collector every few SORTs.
 type sortScratch struct {
 	elements, found []byte
 	at              []int
-	order, spare    []sortItem // spare is sortRanked's
+	order, spare    []sortItem // spare is scratch space for sortByKey
 }
 
-// sortRooms wait for their next use.
+// sortScratchPool holds the scratch buffers that are not in use.
 var sortScratchPool = make(chan *sortScratch, maxPooledSortScratch)
 
 func getSortScratch() *sortScratch {
@@ -41,7 +40,7 @@ func putSortScratch(r *sortScratch) {
 	}
 }
 
-// ranks returns order and spare for n elements.
+// items returns order and spare, resized to n elements.
 func (r *sortScratch) items(n int) (order, spare []sortItem) {
 	r.order, r.spare = slices.Grow(r.order[:0], n), slices.Grow(r.spare[:0], n)
 	return r.order[:n], r.spare[:n]

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSortRanked: the order of keys is that of what they were made of, however many
-// there are.
+// TestSortByKey verifies that sorting by scoreKey yields the order of the original scores, for inputs on both sides of
+// the radix sort threshold.
 func TestSortByKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		scores := rapid.SliceOfN(rapid.Float64(), 0, 3*minRadixSort).Draw(t, "scores")
@@ -24,15 +24,15 @@ func TestSortByKey(t *testing.T) {
 			got[i] = scores[r.element]
 		}
 		if slices.Sort(scores); !slices.EqualFunc(got, scores, func(a, b float64) bool { return a == b }) {
-			t.Fatalf("got %v", got)
+			t.Fatalf("wrong order: %v", got)
 		}
 	})
 	if scoreKey(math.Copysign(0, -1)) != scoreKey(0) {
-		t.Error("two zeros")
+		t.Error("-0 and 0 have different sort keys")
 	}
 }
 
-// TestSortIsStable: elements that are equal stay as they were, also from the last down.
+// TestSortIsStable verifies that elements with equal weights keep their original order, including with DESC.
 func TestSortIsStable(t *testing.T) {
 	n := newLocalNode(t, 3)
 	n.do("RPUSH l 4 1 3 2")

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/stream"
 )
 
-// The commands on several streams, and those that have no key.
+// streamCommands are the stream commands that take several keys or none.
 var streamCommands = []saga.Command{
 	{Spec: &xreadSpec, Run: xread, SharesLocks: xreadIsNonBlocking},
 	{Spec: &xreadgroupSpec, Run: xreadgroup},
@@ -20,8 +20,8 @@ var xreadSpec = command.Spec{
 	Number:     351,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "New entries of several streams, waiting for one",
-	Complexity: "O(log(N)+M) a stream, N its entries and M those returned",
+	Summary:    "Reads entries after the given IDs from one or more streams, optionally blocking",
+	Complexity: "O(log(N)+M) per stream, where N is the length of the stream and M is the number of entries returned",
 	Arity:      -4,
 	Flags:      command.Blocking | command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatStream,
@@ -44,8 +44,8 @@ var xreadgroupSpec = command.Spec{
 	Number:     352,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "New entries of several streams for a consumer of a group, waiting for one",
-	Complexity: "O(log(N)+M) a stream, N its entries and M those returned",
+	Summary:    "Reads entries from one or more streams on behalf of a consumer in a group, optionally blocking",
+	Complexity: "O(log(N)+M) per stream, where N is the length of the stream and M is the number of entries returned",
 	Arity:      -7,
 	Flags:      command.Blocking | command.Write | command.MovableKeys,
 	ACL:        command.CatStream,
@@ -68,7 +68,7 @@ var xreadgroupSpec = command.Spec{
 	},
 }
 
-// onlyLooks tells whether an XREAD does not wait.
+// xreadIsNonBlocking reports whether an XREAD has no BLOCK option.
 func xreadIsNonBlocking(args [][]byte) bool {
 	for _, arg := range args[1:] {
 		if engine.IsKeyword(arg, "STREAMS") {

@@ -23,19 +23,19 @@ const (
 	errTimeoutInt reply.Error = "ERR timeout is not an integer or out of range"
 )
 
-// streamRead is what XREAD and XREADGROUP read.
+// streamRead holds the parsed arguments of XREAD or XREADGROUP.
 type streamRead struct {
-	keys, ids [][]byte // an ID, or newest, or stream.NewEntries
-	count     int64    // entries a stream, 0: all
+	keys, ids [][]byte // each ID is explicit, lastIDArg or stream.NewEntries
+	count     int64    // maximum entries per stream; 0 means all
 	blocks    bool
-	timeout   int64    // milliseconds, 0: none
-	group     [][]byte // its name, the consumer's and perhaps NOACK; nil for XREAD
+	timeout   int64    // in milliseconds; 0 means no timeout
+	group     [][]byte // group name, consumer name and optionally NOACK; nil for XREAD
 }
 
-// newest stands for the ID of a stream's last entry.
+// lastIDArg is the argument that stands for the ID of a stream's last entry.
 const lastIDArg = "$"
 
-// blockedCount is how many entries a client gets that has waited, without a COUNT.
+// defaultBlockedCount is the maximum number of entries delivered to a client that blocked without a COUNT.
 const defaultBlockedCount = 1000
 
 func readStreams(t *saga.Tx, grouped bool) {
@@ -53,7 +53,7 @@ func readStreams(t *saga.Tx, grouped bool) {
 	r.block(t)
 }
 
-// read reads the arguments up to the IDs, or writes the error.
+// parse parses the arguments but does not validate the IDs. On failure it writes the error reply.
 func (r *streamRead) parse(t *saga.Tx, grouped bool) (ok bool) {
 	var noAck [][]byte
 	for i := 1; i < len(t.Args); i++ {
@@ -129,7 +129,8 @@ func (r *streamRead) parseKeys(t *saga.Tx, args [][]byte, grouped bool, noAck []
 	return true
 }
 
-// check checks IDs and, where their steps would not, keys and groups, or writes the first error.
+// check validates the IDs, and also the keys and groups where the read steps would not do so in time. It writes the
+// first error.
 func (r *streamRead) check(t *saga.Tx) bool {
 	n, errReply := r.firstInvalidID()
 	if errReply == "" {
@@ -149,7 +150,8 @@ func (r *streamRead) check(t *saga.Tx) bool {
 	return errReply == ""
 }
 
-// badID returns the first error of an ID, and how many keys are to be looked at before it is told.
+// firstInvalidID returns the error for the first invalid ID, and the number of keys that must be checked before that
+// error is reported.
 func (r *streamRead) firstInvalidID() (keys int, errReply reply.Error) {
 	for i, id := range r.ids {
 		switch string(id) {
@@ -170,7 +172,7 @@ func (r *streamRead) firstInvalidID() (keys int, errReply reply.Error) {
 	return len(r.ids), ""
 }
 
-// lasts returns the last ID of each stream, or an error if it cannot be read.
+// lastIDs returns one reply per key: the stream's last ID, or an error if it cannot be read.
 func (r *streamRead) lastIDs(t *saga.Tx, keys [][]byte) [][]byte {
 	steps := make([]saga.Step, len(keys))
 	for i, key := range keys {
@@ -188,7 +190,7 @@ func (r *streamRead) lastIDs(t *saga.Tx, keys [][]byte) [][]byte {
 	return replies
 }
 
-// now replies with what can be read, or with an error, and tells whether it has replied.
+// tryRead replies with the available entries or with an error, and reports whether it wrote a reply.
 func (r *streamRead) tryRead(t *saga.Tx) bool {
 	name := "~xread"
 	if r.group != nil {
@@ -224,7 +226,7 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 				t.Require(math.MaxInt) // undoes the deliveries
 			}
 			nonEmpty++
-		case t.Call.Resumed && r.group == nil: // it waits on for the others
+		case t.Call.Resumed && r.group == nil: // keep waiting for the other streams
 			steps[i].Reply = nil
 		default:
 			v, _ := reply.Parse(resp)
@@ -245,8 +247,8 @@ func (r *streamRead) tryRead(t *saga.Tx) bool {
 	return true
 }
 
-// maxRereadEntries is how many pending entries one XREADGROUP may deliver for keys that it repeats. The repetitions get
-// equal shares. The reply limit alone would admit millions of deliveries, and each of them is a journaled write.
+// maxRereadEntries is the number of pending entries that one XREADGROUP may deliver for repeated keys, divided equally
+// among the repetitions. The reply limit alone would allow millions of deliveries, each of which is a journaled write.
 const maxRereadEntries = 1 << 16
 
 // rereads returns the positions of the keys whose pending entries are also read at an earlier position.
@@ -276,7 +278,7 @@ func arrayLen(array []byte) int64 {
 	return n
 }
 
-// one is now for a single stream, whose entries go to the client's output at once.
+// tryReadOne is tryRead for a single stream. It writes the entries directly to the client's output.
 func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 	start := len(t.Out.Buf)
 	stream.WriteReadHeader(t.Out, 1)
@@ -295,8 +297,8 @@ func (r *streamRead) tryReadOne(t *saga.Tx, name string) bool {
 	return true
 }
 
-// errorOf returns the error that a step has answered as the client gets it. If that has waited, its stream and
-// its group were there before.
+// clientError converts a step's error into the error for the client. If the client was blocked, its stream and group
+// existed earlier, so the error says which of them has disappeared.
 func (r *streamRead) clientError(t *saga.Tx, key, text []byte) reply.Error {
 	errReply := reply.Error(text)
 	if t.Call.Resumed && r.group != nil {
@@ -308,12 +310,12 @@ func (r *streamRead) clientError(t *saga.Tx, key, text []byte) reply.Error {
 	return errReply
 }
 
-// args returns the arguments of the steps that read a stream.
+// args returns the arguments of a step that reads one stream.
 func (r *streamRead) args(key, id []byte, count int64) [][]byte {
 	return append([][]byte{nil, key, id, num.AppendInt(nil, count)}, r.group...)
 }
 
-// wait makes the call wait for an entry. What it keeps is its own.
+// block blocks the call until an entry arrives. It copies every argument that it retains.
 func (r *streamRead) block(t *saga.Tx) {
 	saved := streamRead{count: r.count, group: cloneAll(r.group)}
 	if saved.count == 0 {
@@ -334,7 +336,8 @@ func (r *streamRead) block(t *saga.Tx) {
 	})
 }
 
-// resolve puts IDs in the place of newest, and returns the call's arguments with them, nil if there was none.
+// resolveLastIDs replaces each lastIDArg with the stream's current last ID. It returns the call's arguments with these
+// replacements, or nil if there were none.
 func (r *streamRead) resolveLastIDs(t *saga.Tx) (retryArgs [][]byte) {
 	var keys [][]byte
 	for i, id := range r.ids {

@@ -20,8 +20,8 @@ var mgetSpec = command.Spec{
 	Number:     138,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "The values of several strings",
-	Complexity: "O(N), N the keys",
+	Summary:    "Returns the values of multiple string keys",
+	Complexity: "O(N), where N is the number of keys",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Fast,
 	ACL:        command.CatString,
@@ -51,8 +51,8 @@ var msetSpec = command.Spec{
 	Number:     140,
 	Group:      command.GroupString,
 	Since:      "1.0.1",
-	Summary:    "Sets several strings at once",
-	Complexity: "O(N), N the keys",
+	Summary:    "Sets multiple string keys atomically",
+	Complexity: "O(N), where N is the number of keys",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatString,
@@ -77,8 +77,7 @@ func mset(t *saga.Tx) []saga.Step {
 	return setAll(t)
 }
 
-// setAll returns the steps that set the pairs of keys and values that are the
-// arguments.
+// setAll returns the steps that set the key-value pairs in the command's arguments.
 func setAll(t *saga.Tx) []saga.Step {
 	set := t.Find("~set")
 	steps := t.Steps(len(t.Args) / 2)
@@ -94,8 +93,8 @@ var msetnxSpec = command.Spec{
 	Number:     141,
 	Group:      command.GroupString,
 	Since:      "1.0.1",
-	Summary:    "Sets several strings if none of the keys is there",
-	Complexity: "O(N), N the keys",
+	Summary:    "Sets multiple string keys, provided that none of them exists",
+	Complexity: "O(N), where N is the number of keys",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatString,
@@ -136,8 +135,8 @@ var lcsSpec = command.Spec{
 	Number:     121,
 	Group:      command.GroupString,
 	Since:      "7.0.0",
-	Summary:    "The longest common subsequence of two strings",
-	Complexity: "O(N*M), N and M the lengths of the two",
+	Summary:    "Returns the longest common subsequence of two strings",
+	Complexity: "O(N*M), where N and M are the lengths of the strings",
 	Arity:      -3,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatString,
@@ -157,7 +156,7 @@ var lcsSpec = command.Spec{
 
 const errLCSType reply.Error = "ERR The specified keys must contain string values"
 
-// lcs compares the two strings here, so that no shard is kept busy.
+// lcs compares the two strings in the coordinator, so that no shard is kept busy.
 func lcs(t *saga.Tx) {
 	steps, text := t.Steps(2), t.Find("~text")
 	for i := range steps {

@@ -57,8 +57,8 @@ func TestLCSLimit(t *testing.T) {
 	n.expect("LCS a c LEN", "-ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 }
 
-// TestLCSModel compares the length with the textbook's recursion, and the text
-// with what a subsequence is.
+// TestLCSModel compares the LCS length with the textbook recursion and verifies that the result is a subsequence of
+// both inputs.
 func TestLCSModel(t *testing.T) {
 	n := newLocalNode(t, 2)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -146,7 +146,7 @@ func TestBitopModel(t *testing.T) {
 			}
 		}
 		if got := n.run(args); got != fmt.Sprintf(":%d", longest) {
-			rt.Fatalf("replied %s, want %d", got, longest)
+			rt.Fatalf("got reply %s, want %d", got, longest)
 		}
 		out := &reply.Writer{}
 		n.single(n.env.Find("get"), [][]byte{nil, []byte("dst")}, out)
@@ -156,7 +156,7 @@ func TestBitopModel(t *testing.T) {
 	})
 }
 
-// benchCall is a call on ten keys of eight shards.
+// benchCall builds a call from a command line.
 func benchCall(n *localNode, line string) *saga.Call {
 	var args [][]byte
 	for _, w := range strings.Fields(line) {
@@ -205,7 +205,8 @@ func BenchmarkTenKeys(b *testing.B) {
 	}
 }
 
-// By messages a result is stored after its program has ended, when others may have taken the memory that the program gave back.
+// TestBitopResultOutlivesProgram verifies that BITOP's result stays intact in a coordinated saga. The result is stored
+// after the program has returned, when memory that the program released may already have been reused.
 func TestBitopResultOutlivesProgram(t *testing.T) {
 	n := newLocalNode(t, 8)
 	text := strings.Repeat("a", 2*data.MinExtentSize+5)

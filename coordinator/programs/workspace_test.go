@@ -17,14 +17,13 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// courier carries a coordinator's orders to the participants of its node, and what shards say
-// back.
+// loopback delivers a coordinator's requests to the participants on the same node and queues the responses.
 type loopback struct {
 	n            *localNode
 	c            *saga.Coordinator
 	participants *participant.Participants
 	responses    []*engine.SagaResponse
-	kinds        []string // of the orders, as "run 2": with so many steps
+	kinds        []string // one entry per request, with its step count, such as "run 2"
 	reply        string
 }
 
@@ -43,7 +42,7 @@ func (d *loopback) SendRequest(_ topology.MemberNumber, _ topology.IncarnationID
 	return d.participants.Handle(o)
 }
 
-// Self implements participant.Host: in tests all shards are at the first process.
+// Self implements participant.Host. In these tests, all shards belong to incarnation 1.
 func (d *loopback) Self() topology.IncarnationID { return 1 }
 
 // Do implements participant.Host.
@@ -52,37 +51,38 @@ func (d *loopback) Do(t *engine.Task) { d.n.env.Shards[t.Shard].Engine.HandleTas
 // Prefetch implements participant.Host.
 func (d *loopback) Prefetch(_ engine.SagaID, work []engine.Work) int { return len(work) }
 
-// Tell implements participant.Host.
+// SendResponse implements participant.Host.
 func (d *loopback) SendResponse(a *engine.SagaResponse) { d.Respond(a) }
 
-// Ask implements participant.Host.
+// SendQuery implements participant.Host.
 func (d *loopback) SendQuery(topology.IncarnationID, *engine.SagaRequest) {
-	panic("nobody is to be asked")
+	panic("unexpected call to SendQuery")
 }
 
-// Standing implements participant.Host.
+// Status implements participant.Host.
 func (d *loopback) Status(topology.IncarnationID) participant.Status { return participant.Up }
 
-// Heir implements participant.Host.
+// Successor implements participant.Host.
 func (d *loopback) Successor(p topology.IncarnationID) (topology.IncarnationID, participant.Status) {
 	return p, participant.Up
 }
 
-// Missing implements participant.Host.
+// AnyMemberMissing implements participant.Host.
 func (d *loopback) AnyMemberMissing() bool { return false }
 
 // Log implements participant.Host.
 func (d *loopback) Log() *changelog.Log { return nil }
 
 func (d *loopback) Respond(a *engine.SagaResponse) { d.responses = append(d.responses, a.Clone()) }
-func (d *loopback) Post(func())                    { panic("nothing is to be posted") }
-func (d *loopback) Blocked(*saga.Blocked)          { panic("nobody is to be blocked") }
+func (d *loopback) Post(func())                    { panic("unexpected call to Post") }
+func (d *loopback) Blocked(*saga.Blocked)          { panic("unexpected blocked command") }
 func (d *loopback) Reply(out *reply.Writer, _ []func()) {
 	d.kinds = append(d.kinds, "reply")
 	d.reply = flattenReply(out)
 }
 
-// byMessages runs a line as a saga whose scripts have workspaces, and returns its reply.
+// runCoordinated runs a command as a coordinated saga, with workspaces enabled for scripts. The returned loopback holds
+// the reply and the sequence of requests.
 func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 	n.t.Helper()
 	d := &loopback{n: n}
@@ -110,17 +110,17 @@ func (n *localNode) runCoordinated(id engine.SagaID, args [][]byte) *loopback {
 		d.c.HandleResponse(a)
 	}
 	if !d.c.Ended() {
-		n.t.Fatalf("%s has not ended", args)
+		n.t.Fatalf("%s did not finish", args)
 	}
 	for i, h := range n.env.Shards {
 		if h.Engine.SagaCount() != 0 || h.Engine.AnyLocked() {
-			n.t.Fatalf("%s: something is left at shard %d", args, i)
+			n.t.Fatalf("%s: shard %d still holds saga state or locks", args, i)
 		}
 	}
 	return d
 }
 
-// prepares tells whether an order has asked to prepare what was done on a workspace.
+// isPrepare reports whether a recorded request prepared the changes made in a workspace.
 func isPrepare(kind string) bool { return strings.HasPrefix(kind, "prepare ") }
 
 func evalArgs(text string, fields ...string) [][]byte {
@@ -131,8 +131,8 @@ func evalArgs(text string, fields ...string) [][]byte {
 	return args
 }
 
-// A script that only reads takes one round trip, one that writes two, however many
-// commands it calls.
+// TestWorkspaceRoundTrips verifies that a read-only script takes one round trip and a writing script takes two,
+// regardless of how many commands they call.
 func TestWorkspaceRoundTrips(t *testing.T) {
 	n := newLocalNode(t, 8)
 	n.do("SET from 10")
@@ -144,33 +144,34 @@ func TestWorkspaceRoundTrips(t *testing.T) {
 		{"writes", "for i = 1, 3 do redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) end return redis.call('GET', KEYS[2])", []string{
 			"run 3", "prepare 6", "commit 0", "reply",
 		}},
-		{"finds a key late", "redis.call('DECR', KEYS[1]) redis.call('INCR', 'to') return redis.call('INCR', 'late')", []string{
+		{"undeclared key", "redis.call('DECR', KEYS[1]) redis.call('INCR', 'to') return redis.call('INCR', 'late')", []string{
 			"run 3", "run 1", "prepare 3", "commit 0", "reply",
 		}},
-		{"does not listen", "local call = redis.call call('XADD', 's', '*', 'f', 'v') call('XADD', KEYS[3], '*', 'f', 'v') call('SET', 'x', '1')", []string{
+		{"ignores replies", "local call = redis.call call('XADD', 's', '*', 'f', 'v') call('XADD', KEYS[3], '*', 'f', 'v') call('SET', 'x', '1')", []string{
 			"run 3", "prepare 3", "commit 0", "reply",
 		}},
-		{"listens later", "redis.call('SET', 'x', '1') redis.call('SET', 'y', '2') return redis.call('GET', 'x')", []string{
+		{"uses a later reply", "redis.call('SET', 'x', '1') redis.call('SET', 'y', '2') return redis.call('GET', 'x')", []string{
 			"run 3", "run 3", "commit 0", "reply",
 		}},
-		{"fails later", "redis.call('LPUSH', 'x', '1') redis.call('DECR', KEYS[1])", []string{
+		{"deferred call fails", "redis.call('LPUSH', 'x', '1') redis.call('DECR', KEYS[1])", []string{
 			"run 3", "prepare 2", "abort 0", "run 1", "reply", "commit 0",
 		}},
-		{"removes what was added", "return redis.call('DEL', KEYS[3])", []string{"run 3", "run 1", "commit 0", "reply"}},
-		{"leaves it to chance", "return redis.call('SPOP', KEYS[3])", []string{"run 3", "run 1", "reply", "commit 0"}},
-		{"would write", "return redis.call('SET', KEYS[1], 5, 'NX') or redis.call('HDEL', KEYS[2], 'f') or 1", []string{"run 3", "reply", "commit 0"}},
+		{"deletes a stream", "return redis.call('DEL', KEYS[3])", []string{"run 3", "run 1", "commit 0", "reply"}},
+		{"nondeterministic command", "return redis.call('SPOP', KEYS[3])", []string{"run 3", "run 1", "reply", "commit 0"}},
+		{"no-op writes", "return redis.call('SET', KEYS[1], 5, 'NX') or redis.call('HDEL', KEYS[2], 'f') or 1", []string{"run 3", "reply", "commit 0"}},
 	} {
-		if test.name == "would write" {
+		if test.name == "no-op writes" {
 			n.do("DEL to")
 		}
 		if d := n.runCoordinated(7, evalArgs(test.text, "3", "from", "to", "neither")); !slices.Equal(d.kinds, test.kinds) {
-			t.Errorf("%s: %q, and the reply %s", test.name, d.kinds, d.reply)
+			t.Errorf("%s: got requests %q, reply %s", test.name, d.kinds, d.reply)
 		}
 	}
 	n.expect("GET from", "$1 6")
 }
 
-// What is too large for a workspace, or may end while the saga does, stays where it is.
+// TestKeysExcludedFromWorkspace verifies that a key is not copied into a workspace if its value is too large or if it
+// might expire during the saga.
 func TestKeysExcludedFromWorkspace(t *testing.T) {
 	n := newLocalNode(t, 8)
 	n.do("SET large " + strings.Repeat("x", saga.MaxWorkspaceValue+1))
@@ -185,10 +186,10 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 	}
 	d := n.runCoordinated(4, evalArgs("for i = 1, 3 do redis.call('APPEND', KEYS[1], ARGV[1]) end", "1", "much", strings.Repeat("x", saga.MaxWorkspaceBytes/2)))
 	if last := d.kinds[len(d.kinds)-3]; last != "prepare 1" {
-		t.Errorf("much: %q", d.kinds)
+		t.Errorf("large writes: got requests %q", d.kinds)
 	}
 	n.expect("STRLEN much", fmt.Sprint(":", saga.MaxWorkspaceBytes/2*3))
-	for _, h := range n.env.Shards { // somebody's clock is ahead
+	for _, h := range n.env.Shards { // move the shards' clocks ahead of the coordinator's
 		h.Engine.KS.Advance(n.now + 1)
 	}
 	n.do("SET late 1 PX 10000")
@@ -196,13 +197,13 @@ func TestKeysExcludedFromWorkspace(t *testing.T) {
 		h.Engine.KS.Advance(n.now + 2)
 	}
 	if d := n.runCoordinated(5, evalArgs("return redis.call('APPEND', KEYS[1], 'y')", "1", "late")); slices.ContainsFunc(d.kinds, isPrepare) {
-		t.Errorf("late, by another's clock: %q", d.kinds)
+		t.Errorf("key about to expire by the shard's clock was used in a workspace: %q", d.kinds)
 	}
 	n.expect("STRLEN large", fmt.Sprint(":", saga.MaxWorkspaceValue+2))
 	n.expect("GET soon", "$2 1y")
 }
 
-// templates are commands on the declared keys A, B and C and the numbers N.
+// templates holds command templates. A, B and C stand for declared keys, U for an undeclared key and N for a number.
 var templates = strings.Split(strings.TrimSpace(`
 SET A N|GET A|INCR A|INCRBY B N|APPEND A xN|SETRANGE A 3 y|GETRANGE A 0 2|GETDEL A|SETNX A N|STRLEN A
 DEL A|DEL A B|EXISTS A B C|EXPIRE A 1000|PEXPIRE A 90000|TTL A|PERSIST A|SET A N PX 50000|SET A N KEEPTTL|TYPE A
@@ -214,8 +215,8 @@ EXPIRE A 0|PEXPIRE A 5|SET A N PX 3|EXPIREAT A 1|NOSUCH A|INCR A B|SPOP A|LPUSH 
 SET A N PXAT 9999999999999|PEXPIREAT A 9999999999999|XADD A * f N|XADD A N-1 f N|XLEN A|XDEL A N-1|SET U N|INCR U|GET U|LPUSH U N|DEL U A
 KEYS k*|DBSIZE|MGET A U|SUNIONSTORE U A B|XADD U * f N|SET large LARGE|APPEND large N|GETRANGE large 0 5`), "\n")
 
-// randomScript returns a script of random commands on declared keys, the large one, and U that are
-// not declared. It does not want the replies of some.
+// randomScript returns a script of random commands on declared keys, undeclared keys and one large key. The script
+// discards some of the replies.
 func randomScript(rng *rand.Rand, keys []string) [][]byte {
 	var all []string
 	for _, line := range templates {
@@ -239,7 +240,7 @@ func randomScript(rng *rand.Rand, keys []string) [][]byte {
 			}
 		}
 		if call := strings.Join(args, ","); rng.IntN(3) == 0 {
-			fmt.Fprintf(&text, "redis.call(%s) ", call) // which may end the script
+			fmt.Fprintf(&text, "redis.call(%s) ", call) // an error here aborts the script
 		} else {
 			fmt.Fprintf(&text, "r[#r+1] = redis.pcall(%s) ", call)
 		}
@@ -247,10 +248,10 @@ func randomScript(rng *rand.Rand, keys []string) [][]byte {
 	return evalArgs("local r = {} "+text.String()+"return r", append([]string{fmt.Sprint(len(keys))}, keys...)...)
 }
 
-// Scripts on workspaces, by messages, do what they do inline: replies, values, expiries and
-// events.
+// TestWorkspaceMatchesInline verifies that a script produces the same replies, values, expiries and events in a
+// coordinated saga with a workspace as it does inline.
 func TestWorkspaceMatchesInline(t *testing.T) {
-	for _, shards := range []int{1, 4} { // some commands are others where all keys are in one
+	for _, shards := range []int{1, 4} { // some commands take a different path when all keys share a shard
 		t.Run(fmt.Sprint(shards), func(t *testing.T) { compareWorkspaces(t, shards) })
 	}
 }
@@ -287,12 +288,12 @@ func compareWorkspaces(t *testing.T, shards int) {
 		a.now, b.now = a.now+int64(i%7), b.now+int64(i%7)
 	}
 	if inWorkspace < 1000 {
-		t.Errorf("only %d scripts have ended on their workspaces", inWorkspace)
+		t.Errorf("only %d scripts completed in a workspace", inWorkspace)
 	}
 }
 
-// changes are the events of the last call, without those of looking at keys, which a
-// workspace does with all that are declared: that one is not there, or has come to its end.
+// writeEvents returns the sorted events of the last call, excluding keymiss and expired. Mere lookups raise those two,
+// and a workspace looks up every declared key.
 func (n *localNode) writeEvents() []string {
 	all := slices.DeleteFunc(slices.Clone(n.events), func(e string) bool {
 		return strings.HasPrefix(e, "keymiss") || strings.HasPrefix(e, "expired")

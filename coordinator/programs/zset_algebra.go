@@ -12,14 +12,13 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// zsetElement is an element of an outcome in the making. The member is a view
-// into a step's reply.
+// zsetElement is an element of an intermediate result. member aliases the reply of a step.
 type zsetElement struct {
 	member []byte
 	score  float64
 }
 
-// zsetAlgebra is ZUNION, ZINTER, ZDIFF, and their STORE and CARD forms.
+// zsetAlgebra implements ZUNION, ZINTER and ZDIFF, including their STORE and CARD forms.
 func zsetAlgebra(t *saga.Tx, q zsetQuery) {
 	if !q.parse(t) {
 		return
@@ -61,8 +60,7 @@ func zsetAlgebra(t *saga.Tx, q zsetQuery) {
 	writeZset(t.Out, elements, q.withScores)
 }
 
-// writeZset replies with elements; with scores a flat array in RESP2 and pairs
-// in RESP3.
+// writeZset replies with elements. With scores, the reply is a flat array in RESP2 and an array of pairs in RESP3.
 func writeZset(out *reply.Writer, elements []zsetElement, withScores bool) {
 	pairs := withScores && out.Resp3()
 	n := len(elements)
@@ -81,8 +79,8 @@ func writeZset(out *reply.Writer, elements []zsetElement, withScores bool) {
 	}
 }
 
-// storeZset makes key a sorted set of elements, which are in order and differ,
-// and replies with their number.
+// storeZset stores elements at key as a sorted set and replies with their number. The elements must be sorted and
+// distinct.
 func storeZset(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 	t.Out.Int(int64(len(elements)))
 	if t.Mode().NeedsSlicing(len(elements)) {
@@ -94,7 +92,7 @@ func storeZset(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 	t.DoAtPrepare(steps)
 }
 
-// zsetArgs returns the words of a step that stores elements.
+// zsetArgs returns the arguments of a step that stores elements.
 func zsetArgs(elements []zsetElement, first ...[]byte) [][]byte {
 	args := append(make([][]byte, 0, len(first)+2*len(elements)), first...)
 	scores := make([]byte, 0, zset.ScoreBytes*len(elements))
@@ -106,7 +104,7 @@ func zsetArgs(elements []zsetElement, first ...[]byte) [][]byte {
 	return args
 }
 
-// readAll brings the elements of the inputs that are remote.
+// readAll fetches the elements of all remote inputs.
 func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 	size := 0
 	for i := range inputs {
@@ -144,7 +142,7 @@ func (q *zsetQuery) readAll(t *saga.Tx, inputs []zsetInput) {
 // remote reports whether the input has elements that must be read or looked up at its shard.
 func (in *zsetInput) remote() bool { return in.entries == nil && in.size > 0 && !in.repeat }
 
-// readSmall reads the inputs that are too small to be worth a lookup of all elements.
+// readSmall fetches the inputs that are so small that reading them is cheaper than looking up every element in them.
 func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetElement) {
 	if len(inputs) <= fewLookups {
 		return
@@ -166,13 +164,14 @@ func (q *zsetQuery) readSmall(t *saga.Tx, inputs []zsetInput, elements []zsetEle
 	}
 }
 
-// matched is called with the place of an element that an input has, and its score there.
+// matchFunc is called with the index of an element that an input contains, and its score in that input.
 type matchFunc func(in *zsetInput, at int, score float64)
 
-// match calls found for all of elements, which differ, that an input has: input by input.
+// match calls found, one input at a time, for each element that the input contains. The elements must be distinct.
 func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement, found matchFunc) {
 	q.readSmall(t, inputs, elements)
-	long := t.Mode().NeedsSlicing(len(elements) * max(1, len(inputs)/fewKeys)) // every input is asked for every element
+	// Every element is looked up in every input.
+	long := t.Mode().NeedsSlicing(len(elements) * max(1, len(inputs)/fewKeys))
 	var replies [][]byte
 	if !long {
 		replies = q.lookUp(t, inputs, elements)
@@ -217,7 +216,7 @@ func (q *zsetQuery) match(t *saga.Tx, inputs []zsetInput, elements []zsetElement
 	}
 }
 
-// lookUp returns the replies of steps that ask those of inputs for all elements that are at their shards.
+// lookUp looks up all elements in each remote input and returns one reply per such input.
 func (q *zsetQuery) lookUp(t *saga.Tx, inputs []zsetInput, elements []zsetElement) (replies [][]byte) {
 	steps := t.Steps(len(inputs))[:0]
 	for i := range inputs {
@@ -235,7 +234,7 @@ func (q *zsetQuery) lookUp(t *saga.Tx, inputs []zsetInput, elements []zsetElemen
 	return replies
 }
 
-// lookUp returns the step that asks for the scores of elements.
+// lookUp returns the step that fetches the scores of elements from this input.
 func (in *zsetInput) lookUp(t *saga.Tx, elements []zsetElement) saga.Step {
 	cmd, name := t.Find("~zscores"), zscoresName
 	if in.isSet {
@@ -248,7 +247,7 @@ func (in *zsetInput) lookUp(t *saga.Tx, elements []zsetElement) saga.Step {
 	return saga.Step{Cmd: cmd, Args: args, Key: 1}
 }
 
-// appendElements appends the input's elements, weighted.
+// appendElements appends the input's elements to dst with their weighted scores.
 func (in *zsetInput) appendElements(dst []zsetElement) []zsetElement {
 	in.each(func(member []byte, score float64) {
 		in.log.record(len(dst), score)
@@ -264,7 +263,7 @@ func (in *zsetInput) weighted(score float64) float64 {
 	return score
 }
 
-// each calls f with the elements that were brought.
+// each calls f for every element that has been fetched.
 func (in *zsetInput) each(f func(member []byte, score float64)) {
 	r := set.Members(in.entries).Parse()
 	for r.Left > 0 {
@@ -278,7 +277,7 @@ func (in *zsetInput) each(f func(member []byte, score float64)) {
 	}
 }
 
-// eachScore calls f with what a step of lookUp has found for the elements from place first on.
+// eachScore calls f for each score in b, which is the reply of a lookUp step for the elements starting at index first.
 func (in *zsetInput) eachScore(b []byte, first int, f matchFunc) {
 	head, rest := reply.Parse(b)
 	for at := range head.Len {
@@ -293,7 +292,7 @@ func (in *zsetInput) eachScore(b []byte, first int, f matchFunc) {
 	}
 }
 
-// The names of steps as their own first argument.
+// Step names, preallocated for use as the first argument of a step.
 var (
 	zentriesName   = []byte("~zentries")
 	zscoresName    = []byte("~zscores")

@@ -8,9 +8,9 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// Sorted sets in slices, see Slices.
+// This file reads and stores large sorted sets in chunks. See saga.SliceLimits.
 
-// readZset appends n elements of a sorted set to dst, from a rank on.
+// readZset returns n elements of a sorted set, starting at rank first, as an encoded array of members and scores.
 func readZset(t *saga.Tx, key []byte, first, n int) []byte {
 	all := set.NewBuilder(make([]byte, 0, n*typicalEntryBytes), 2*n)
 	for limit := num.AppendInt(nil, int64(t.Env().Slices.PerStep)); all.Len < 2*n; {
@@ -20,10 +20,10 @@ func readZset(t *saga.Tx, key []byte, first, n int) []byte {
 	return all.End('*')
 }
 
-// entryBytes is about how many bytes an element has in a reply.
+// typicalEntryBytes is the estimated size of a member and its score in a reply.
 const typicalEntryBytes = 30
 
-// readZsetSlices brings the elements of inputs.
+// readZsetsInChunks fetches the elements of all remote inputs in chunks.
 func readZsetsInChunks(t *saga.Tx, inputs []zsetInput) {
 	for i := range inputs {
 		switch in := &inputs[i]; {
@@ -36,7 +36,7 @@ func readZsetsInChunks(t *saga.Tx, inputs []zsetInput) {
 	}
 }
 
-// lookUpSlices calls f for those of elements that the input has at its shard.
+// lookUpInChunks looks up elements on the input's shard in chunks, and calls f for each one that the input contains.
 func (in *zsetInput) lookUpInChunks(t *saga.Tx, elements []zsetElement, f matchFunc) {
 	from := t.Mark()
 	eachChunk(t, elements, func(first int, chunk []zsetElement) {
@@ -47,7 +47,7 @@ func (in *zsetInput) lookUpInChunks(t *saga.Tx, elements []zsetElement, f matchF
 	})
 }
 
-// storeZsetSlices makes key a sorted set of elements.
+// storeZsetInChunks stores elements at key as a sorted set, one chunk per step.
 func storeZsetInChunks(t *saga.Tx, key []byte, event string, elements []zsetElement) {
 	eachChunk(t, elements, func(first int, chunk []zsetElement) {
 		if first == 0 {
@@ -58,7 +58,7 @@ func storeZsetInChunks(t *saga.Tx, key []byte, event string, elements []zsetElem
 	})
 }
 
-// eachSlice calls f with elements slice by slice, and the place of each slice.
+// eachChunk splits elements into chunks and calls f with each chunk and the index of its first element.
 func eachChunk(t *saga.Tx, elements []zsetElement, f func(first int, chunk []zsetElement)) {
 	for first := 0; first < len(elements); {
 		end, bytes := first, 0
@@ -71,7 +71,7 @@ func eachChunk(t *saga.Tx, elements []zsetElement, f func(first int, chunk []zse
 	}
 }
 
-// chosenEntries returns what ZRANGESTORE selects in its source: an error or elements.
+// selectRangeEntries returns the encoded elements that ZRANGESTORE selects from its source, or an error reply.
 func selectRangeEntries(t *saga.Tx) []byte {
 	args := append([][]byte{nil, t.Args[2], num.AppendInt(nil, int64(t.Env().Slices.MaxInline))}, t.Args[3:]...)
 	resp := t.DoOne(t.Find(zset.SelectSmallStep), args...)

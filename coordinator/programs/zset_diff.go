@@ -10,8 +10,8 @@ var zdiffSpec = command.Spec{
 	Number:     237,
 	Group:      command.GroupSortedSet,
 	Since:      "6.2.0",
-	Summary:    "The members of the first sorted set that no other one has",
-	Complexity: "O(L + (N-K)log(N)) at worst, L the members of all sets, N those of the first and K those of the outcome",
+	Summary:    "Returns the members of the first sorted set that are in none of the others",
+	Complexity: "Up to O(L + (N-K)log(N)), where L is the total size of all inputs, N is the size of the first and K is the size of the result",
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -31,8 +31,8 @@ var zdiffstoreSpec = command.Spec{
 	Number:     238,
 	Group:      command.GroupSortedSet,
 	Since:      "6.2.0",
-	Summary:    "ZDIFF, stored in a key",
-	Complexity: "O(L + (N-K)log(N)) at worst, L the members of all sets, N those of the first and K those of the outcome",
+	Summary:    "Runs ZDIFF and stores the result in a key",
+	Complexity: "Up to O(L + (N-K)log(N)), where L is the total size of all inputs, N is the size of the first and K is the size of the result",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -51,7 +51,7 @@ var zdiffstoreSpec = command.Spec{
 func zdiff(t *saga.Tx)      { zsetAlgebra(t, zsetQuery{op: zsetDiff, numkeysAt: 1}) }
 func zdiffstore(t *saga.Tx) { zsetAlgebra(t, zsetQuery{op: zsetDiff, numkeysAt: 2}) }
 
-// diff reads the first input and looks its members up in the others.
+// diff reads the first input and looks up its members in the others.
 func (q *zsetQuery) diff(t *saga.Tx) []zsetElement {
 	if q.inputs[0].size == 0 {
 		return nil

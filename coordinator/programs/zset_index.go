@@ -7,21 +7,21 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// elementIndex finds elements by their members: an open-addressed table of places in a list. It is seeded, so that no client
-// can choose members that all collide.
+// elementIndex finds elements by member. It is an open-addressed table of indexes into a list. The hash is seeded, so
+// that clients cannot choose members that all collide.
 type elementIndex struct {
-	buckets []uint64 // 0: free; else tag<<offsetBits | place + 1
+	buckets []uint64 // 0 if empty, otherwise tag<<offsetBits | index + 1
 	mask    uint64
 	seed    uint64
 }
 
-// newElementIndex returns an index that has room for n elements.
+// newElementIndex returns an index with capacity for n elements.
 func newElementIndex(t *saga.Tx, n int) elementIndex {
 	buckets := emptyBuckets(t, n)
 	return elementIndex{buckets: buckets, mask: uint64(len(buckets) - 1), seed: uint64(t.Now)}
 }
 
-// find returns the bucket of an element of the list, or the free one for it, and the member's tag.
+// find returns the bucket that holds member, or the empty bucket where it belongs, and the member's tag.
 func (x *elementIndex) find(list []zsetElement, member []byte) (bucket *uint64, tag uint64) {
 	h := xxh3.HashSeed(member, x.seed)
 	tag = h >> offsetBits

@@ -10,8 +10,8 @@ var zinterSpec = command.Spec{
 	Number:     240,
 	Group:      command.GroupSortedSet,
 	Since:      "6.2.0",
-	Summary:    "The members that all sorted sets have, with combined scores",
-	Complexity: "O(N*K)+O(M*log(M)) at worst, N the members of the smallest set, K the sets and M the members of the outcome",
+	Summary:    "Returns the members common to all the given sorted sets, with aggregated scores",
+	Complexity: "Up to O(N*K)+O(M*log(M)), where N is the size of the smallest input, K is the number of inputs and M is the size of the result",
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -37,8 +37,8 @@ var zinterstoreSpec = command.Spec{
 	Number:     242,
 	Group:      command.GroupSortedSet,
 	Since:      "2.0.0",
-	Summary:    "ZINTER, stored in a key",
-	Complexity: "O(N*K)+O(M*log(M)) at worst, N the members of the smallest set, K the sets and M the members of the outcome",
+	Summary:    "Runs ZINTER and stores the result in a key",
+	Complexity: "Up to O(N*K)+O(M*log(M)), where N is the size of the smallest input, K is the number of inputs and M is the size of the result",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -65,8 +65,8 @@ var zintercardSpec = command.Spec{
 	Number:     241,
 	Group:      command.GroupSortedSet,
 	Since:      "7.0.0",
-	Summary:    "How many members all sorted sets have in common, up to a limit",
-	Complexity: "O(N*K) at worst, N the members of the smallest set and K the sets",
+	Summary:    "Counts the members common to all the given sorted sets, up to an optional limit",
+	Complexity: "Up to O(N*K), where N is the size of the smallest input and K is the number of inputs",
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -85,7 +85,7 @@ func zinter(t *saga.Tx)      { zsetAlgebra(t, zsetQuery{op: zsetInter, numkeysAt
 func zinterstore(t *saga.Tx) { zsetAlgebra(t, zsetQuery{op: zsetInter, numkeysAt: 2}) }
 func zintercard(t *saga.Tx)  { zsetAlgebra(t, zsetQuery{op: zsetInter, numkeysAt: 1, card: true}) }
 
-// inter reads the smallest input and looks its members up in the others.
+// inter reads the smallest input and looks up its members in the others.
 func (q *zsetQuery) inter(t *saga.Tx) []zsetElement {
 	if q.inputs[0].size == 0 {
 		return nil

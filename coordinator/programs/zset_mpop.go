@@ -14,8 +14,8 @@ var zmpopSpec = command.Spec{
 	Number:     244,
 	Group:      command.GroupSortedSet,
 	Since:      "7.0.0",
-	Summary:    "Takes the lowest or highest members off the first sorted set that has any",
-	Complexity: "O(K) + O(M*log(N)), K the keys, N the members of the sorted set and M those removed",
+	Summary:    "Pops the lowest- or highest-scoring members from the first non-empty sorted set",
+	Complexity: "O(K) + O(M*log(N)), where K is the number of keys, N is the size of the sorted set and M is the number of members removed",
 	Arity:      -4,
 	Flags:      command.Write | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -39,8 +39,8 @@ var bzmpopSpec = command.Spec{
 	Number:     14,
 	Group:      command.GroupSortedSet,
 	Since:      "7.0.0",
-	Summary:    "ZMPOP that waits for a member",
-	Complexity: "O(K) + O(M*log(N)), K the keys, N the members of the sorted set and M those removed",
+	Summary:    "Blocking variant of ZMPOP",
+	Complexity: "O(K) + O(M*log(N)), where K is the number of keys, N is the size of the sorted set and M is the number of members removed",
 	Arity:      -5,
 	Flags:      command.Write | command.Blocking | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -75,8 +75,8 @@ func bzmpop(t *saga.Tx) {
 	}
 }
 
-// parseZmpop reads numkeys, at the given position, the keys, MIN or MAX, and
-// COUNT, or writes the error.
+// parseZmpop parses "numkeys key ... MIN|MAX [COUNT n]" starting at the given argument. On failure it writes the error
+// reply.
 func parseZmpop(t *saga.Tx, at int) (p zsetPop, ok bool) {
 	n, ok := num.ParseInt(t.Args[at])
 	if !ok || n < 1 {

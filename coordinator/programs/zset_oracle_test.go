@@ -19,21 +19,21 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// zsetOracle is a live redis-server on a unix socket.
+// zsetOracle is a connection to a real redis-server over a Unix socket.
 type zsetOracle struct {
 	t    *testing.T
 	conn net.Conn
 	r    *bufio.Reader
 }
 
-// startZsetOracle starts redis-server, or skips; TROUPE_REQUIRE_REDIS=1 turns
-// the skip into a failure.
+// startZsetOracle starts redis-server, or skips the test if it is not installed. With TROUPE_REQUIRE_REDIS=1, the test
+// fails instead.
 func startZsetOracle(t *testing.T) *zsetOracle {
 	t.Helper()
 	bin, err := osexec.LookPath("redis-server")
 	if err != nil {
 		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("redis-server is required and not installed")
+			t.Fatal("redis-server is required but not installed")
 		}
 		t.Skip("redis-server is not installed")
 	}
@@ -75,7 +75,7 @@ func (o *zsetOracle) raw(args ...string) []byte {
 	return o.read(nil)
 }
 
-// read appends the bytes of one whole reply to dst.
+// read appends one complete reply to dst.
 func (o *zsetOracle) read(dst []byte) []byte {
 	line, err := o.r.ReadBytes('\n')
 	if err != nil {
@@ -103,14 +103,14 @@ func (o *zsetOracle) read(dst []byte) []byte {
 	return dst
 }
 
-// zsetGrammar writes random sorted set commands, most of them sensible.
+// zsetGrammar generates random sorted set commands, most of them valid.
 type zsetGrammar struct{ *rand.Rand }
 
 func pick[T any](g *zsetGrammar, from ...T) T { return from[g.IntN(len(from))] }
 
 func (g *zsetGrammar) key() string { return pick(g, "a", "a", "b", "b", "c", "missing") }
 
-// input may be of another type.
+// input returns the name of an input key, which may hold another type.
 func (g *zsetGrammar) input() string {
 	if g.IntN(12) == 0 {
 		return pick(g, "text", "set", "ints")
@@ -217,7 +217,7 @@ func (g *zsetGrammar) pop() []string {
 	return cat(args, g.maybe("COUNT", g.int()))
 }
 
-// selection is what follows ZRANGE, or ZRANGESTORE and its destination.
+// selection returns the arguments of ZRANGE, which are also those of ZRANGESTORE after the destination.
 func (g *zsetGrammar) selection() []string {
 	limit := g.maybe("LIMIT", g.int(), g.int())
 	rev := g.maybe("REV")
@@ -230,7 +230,7 @@ func (g *zsetGrammar) selection() []string {
 	return cat([]string{"l", g.lexBound(), g.lexBound()}, rev, []string{"BYLEX"}, limit)
 }
 
-// algebra is numkeys and all that follows it.
+// algebra returns numkeys and the arguments that follow it.
 func (g *zsetGrammar) algebra() []string {
 	n := 1 + g.IntN(3)
 	args := []string{strconv.Itoa(n)}
@@ -282,7 +282,8 @@ func (g *zsetGrammar) query() []string {
 	return cat([]string{pick(g, "ZUNION", "ZINTER", "ZDIFF")}, g.algebra(), with)
 }
 
-// scan walks; only a small sorted set has an order that is known.
+// scan returns a ZSCAN command. Only a listpack has a defined scan order, so for a skiplist the command uses an invalid
+// cursor.
 func (g *zsetGrammar) scan(encoding string) []string {
 	args := []string{"ZSCAN", "a", pick(g, "0", "0", "", "x", "-1", "18446744073709551616")}
 	if encoding == "skiplist" {
@@ -301,16 +302,14 @@ func (g *zsetGrammar) command() []string {
 	return g.query()
 }
 
-// unsignedZero takes the sign off negative zeros: ZRANGESTORE in Redis drops it
-// or not, by which form the outcome had when that element was added. Which zero
-// a score is otherwise, zset's own tests say.
+// unsignedZero strips the sign from negative zeros. Whether Redis's ZRANGESTORE keeps the sign depends on the encoding
+// that the result had when the element was added. The tests of package zset cover the sign of zero in other cases.
 func unsignedZero(b []byte) string {
 	return strings.NewReplacer("$2\r\n-0\r\n", "$1\r\n0\r\n", ",-0\r\n", ",0\r\n").Replace(string(b))
 }
 
-// TestZsetAgainstRedis runs the same random commands here and in redis-server
-// and compares every reply to the byte, in both protocols and at limits that
-// make sorted sets change their encoding often.
+// TestZsetAgainstRedis runs the same random commands on Troupe and on redis-server and compares the replies byte for
+// byte. It uses both protocol versions, and limits low enough that sorted sets often change encoding.
 func TestZsetAgainstRedis(t *testing.T) {
 	o := startZsetOracle(t)
 	for seed := range uint64(12) {
@@ -339,7 +338,7 @@ func TestZsetAgainstRedis(t *testing.T) {
 			both(g.scan(n.encoding("a"))...)
 			both("ZRANGE", args[1], "0", "-1", "WITHSCORES")
 			if want, got := encodingOf(o, args[1]), n.encoding(args[1]); got != want {
-				t.Fatalf("seed %d: after %q %s is a %q, want %q", seed, args, args[1], got, want)
+				t.Fatalf("seed %d: after %q, %s has encoding %q, want %q", seed, args, args[1], got, want)
 			}
 		}
 	}

@@ -15,8 +15,8 @@ var bzpopminSpec = command.Spec{
 	Number:     16,
 	Group:      command.GroupSortedSet,
 	Since:      "5.0.0",
-	Summary:    "ZPOPMIN on the first of several sorted sets that has a member, waiting for one",
-	Complexity: "O(log(N)), N the members of the sorted set",
+	Summary:    "Pops the lowest-scoring member of the first non-empty sorted set, blocking until one is available",
+	Complexity: "O(log(N)), where N is the size of the sorted set",
 	Arity:      -3,
 	Flags:      command.Write | command.NoScript | command.Blocking | command.Fast,
 	ACL:        command.CatSortedSet,
@@ -29,7 +29,7 @@ var bzpopminSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may have a fraction."},
+		{Since: "6.0.0", What: "`timeout` may be fractional."},
 	},
 }
 
@@ -38,8 +38,8 @@ var bzpopmaxSpec = command.Spec{
 	Number:     15,
 	Group:      command.GroupSortedSet,
 	Since:      "5.0.0",
-	Summary:    "ZPOPMAX on the first of several sorted sets that has a member, waiting for one",
-	Complexity: "O(log(N)), N the members of the sorted set",
+	Summary:    "Pops the highest-scoring member of the first non-empty sorted set, blocking until one is available",
+	Complexity: "O(log(N)), where N is the size of the sorted set",
 	Arity:      -3,
 	Flags:      command.Write | command.NoScript | command.Blocking | command.Fast,
 	ACL:        command.CatSortedSet,
@@ -52,7 +52,7 @@ var bzpopmaxSpec = command.Spec{
 		{Name: "timeout", Type: command.ArgDouble},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "`timeout` may have a fraction."},
+		{Since: "6.0.0", What: "`timeout` may be fractional."},
 	},
 }
 
@@ -65,16 +65,15 @@ func bzpop(t *saga.Tx, end string) {
 	pop.popOrBlock(t, last)
 }
 
-// zsetPop takes elements from the first of some keys that has any.
+// zsetPop pops elements from the first of several sorted sets that is not empty.
 type zsetPop struct {
 	step  string // ~zpop or ~zmpop
 	keys  [][]byte
-	end   string // zset.MinWord or zset.MaxWord
-	count []byte // of ~zmpop; nil for ~zpop
+	end   string // zset.MinArg or zset.MaxArg
+	count []byte // the count for ~zmpop; nil for ~zpop
 }
 
-// now replies with what the first key that is there gives, or with its error. It
-// tells whether it has replied.
+// try pops from the first key that exists, or writes that key's error. It reports whether it wrote a reply.
 func (p *zsetPop) try(t *saga.Tx) bool {
 	key, failed := firstNonEmpty(t, p.keys, "zcard")
 	if key != nil {
@@ -91,7 +90,7 @@ func (p *zsetPop) args(key []byte) [][]byte {
 	return args
 }
 
-// orWait is now, or else waits for one of the keys; argument i is the timeout.
+// popOrBlock pops, or blocks until one of the keys has an element. Argument i is the timeout.
 func (p *zsetPop) popOrBlock(t *saga.Tx, i int) {
 	timeout, ok := timeoutArg(t, i)
 	if !ok || p.try(t) {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// zsetOp is how ZUNION and the commands of its kind combine their inputs.
+// zsetOp selects how a sorted set operation combines its inputs.
 type zsetOp int
 
 const (
@@ -19,29 +19,30 @@ const (
 	zsetDiff
 )
 
-// zsetQuery is what one of these commands asks for:
-// [destination] numkeys key… [WEIGHTS …] [AGGREGATE …] [WITHSCORES] [LIMIT n].
+// zsetQuery holds the parsed arguments of a sorted set operation:
+//
+//	[destination] numkeys key… [WEIGHTS …] [AGGREGATE …] [WITHSCORES] [LIMIT n]
 type zsetQuery struct {
 	op        zsetOp
-	numkeysAt int  // 2 where a destination comes before
-	card      bool // the number of elements is wanted, not they
+	numkeysAt int  // index of numkeys: 2 if there is a destination, otherwise 1
+	card      bool // reply with the number of elements only
 
 	inputs     []zsetInput
 	aggregate  func(a, b float64) float64
 	withScores bool
-	limit      int64 // of card; 0: none
+	limit      int64 // the LIMIT of ZINTERCARD; 0 means no limit
 }
 
-// zsetInput is a sorted set, or a set whose members all score 1.
+// zsetInput is one input of a sorted set operation. It is a sorted set, or a set whose members all have score 1.
 type zsetInput struct {
 	key    []byte
 	size   int64
-	isSet  bool // a set
+	isSet  bool
 	weight float64
 
-	entries []byte // its elements as a step has replied with them, nil: they are at its shard
+	entries []byte // the elements as returned by a step; nil until fetched from the shard
 
-	repeat bool      // an earlier input has the same key, so this one is never read
+	repeat bool      // an earlier input has the same key, so this input is never read
 	log    *scoreLog // shared by the inputs with this key, nil if there is only one
 }
 
@@ -56,8 +57,8 @@ func errNoInput(name string) reply.Error {
 	return reply.Error("ERR at least 1 input key is needed for '" + name + "' command")
 }
 
-// parse reads the arguments in Redis's order: the inputs' types are looked at
-// before the options. It writes the first error.
+// parse parses the arguments and writes the first error. Like Redis, it checks the types of the inputs before the
+// options.
 func (q *zsetQuery) parse(t *saga.Tx) (ok bool) {
 	n, ok := num.ParseInt(t.Args[q.numkeysAt])
 	first := q.numkeysAt + 1
@@ -102,7 +103,7 @@ func (q *zsetQuery) parse(t *saga.Tx) (ok bool) {
 	return true
 }
 
-// option reads the option at words[0] and tells how many words it takes.
+// parseOption parses the option at args[0] and returns the number of arguments that it consumed.
 func (q *zsetQuery) parseOption(args [][]byte) (used int, errReply reply.Error) {
 	combines := q.op != zsetDiff && !q.card
 	switch {
@@ -145,7 +146,7 @@ func zsetAggregate(arg []byte) func(a, b float64) float64 {
 	return nil
 }
 
-// zsetSum calls the sum of both infinities 0.
+// zsetSum returns a+b, or 0 for the sum of +inf and -inf.
 func zsetSum(a, b float64) float64 {
 	if sum := a + b; !math.IsNaN(sum) {
 		return sum
@@ -153,7 +154,7 @@ func zsetSum(a, b float64) float64 {
 	return 0
 }
 
-// zsetMin and zsetMax keep a where b is not a number, and of two zeros a.
+// zsetMin and zsetMax return a if b is NaN or if both are zeros.
 func zsetMin(a, b float64) float64 {
 	if b < a {
 		return b
@@ -168,15 +169,15 @@ func zsetMax(a, b float64) float64 {
 	return a
 }
 
-// measure learns what the inputs are, and writes the error if one is no set. If steps travel, small inputs are brought with
-// the first round.
+// measure determines the type and size of each input, and writes the error if one is neither a set nor a sorted set.
+// When steps may run on other nodes, it also fetches small inputs in the same round.
 func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 	eager := t.Mode().Coordinated()
 	cmd, name := t.Find("zcard"), zcardName
 	if eager {
 		cmd, name = t.Find("~zfew"), zfewName
 	}
-	steps := make([]saga.Step, 0, len(q.inputs)) // as t.Steps are measureSets'
+	steps := make([]saga.Step, 0, len(q.inputs)) // measureSets reuses the buffer behind t.Steps
 	args := make([][]byte, 0, 3*len(q.inputs))
 	for i := range q.inputs {
 		if q.inputs[i].repeat {
@@ -217,7 +218,7 @@ func (q *zsetQuery) measure(t *saga.Tx) (ok bool) {
 	return true
 }
 
-// sortInputs puts the smallest first, as the cheapest to begin with.
+// sortInputs orders the inputs by size, because starting with the smallest is cheapest.
 func (q *zsetQuery) sortInputs() {
 	slices.SortStableFunc(q.inputs, func(a, b zsetInput) int {
 		switch {
@@ -230,7 +231,7 @@ func (q *zsetQuery) sortInputs() {
 	})
 }
 
-// The names of steps as their own first argument.
+// Step names, preallocated for use as the first argument of a step.
 var (
 	zcardName = []byte("ZCARD")
 )

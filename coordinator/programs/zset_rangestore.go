@@ -12,8 +12,8 @@ var zrangestoreSpec = command.Spec{
 	Number:     252,
 	Group:      command.GroupSortedSet,
 	Since:      "6.2.0",
-	Summary:    "ZRANGE, stored in a key",
-	Complexity: "O(log(N)+M), N the members of the sorted set and M those stored",
+	Summary:    "Runs ZRANGE and stores the result in a key",
+	Complexity: "O(log(N)+M), where N is the size of the sorted set and M is the number of members stored",
 	Arity:      -5,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatSortedSet,
@@ -39,8 +39,7 @@ var zrangestoreSpec = command.Spec{
 	},
 }
 
-// zrangestore reads the range at the source's shard, which checks the arguments,
-// and stores it.
+// zrangestore reads the range on the source key's shard, which also validates the arguments, and then stores it.
 func zrangestore(t *saga.Tx) {
 	v, rest := reply.Parse(selectRangeEntries(t))
 	if v.IsError() {

@@ -17,14 +17,14 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// zsetNode is a node of some shards, whose commands run inline.
+// zsetNode is a test node with several shards. It runs commands inline.
 type zsetNode struct {
 	t       testing.TB
 	env     *saga.Env
 	runner  *saga.Runner
 	config  *engine.Config
 	events  []string
-	blocked []*saga.Blocked // of a blocking command that waits
+	blocked []*saga.Blocked // one entry per command that blocked
 	proto   uint8
 	now     int64
 }
@@ -67,7 +67,7 @@ func newZsetNode(t testing.TB, shards int) *zsetNode {
 	return n
 }
 
-// topRows leaves out the rows that come with their containers.
+// topLevelSpecs returns the specs that are not subcommands of another spec.
 func topLevelSpecs(specs []*command.Spec) (top []*command.Spec) {
 	sub := map[*command.Spec]bool{}
 	for _, r := range specs {
@@ -83,7 +83,7 @@ func topLevelSpecs(specs []*command.Spec) (top []*command.Spec) {
 	return top
 }
 
-// raw runs a command of any route and returns its reply's bytes.
+// raw runs a command, whatever its route, and returns the encoded reply.
 func (n *zsetNode) raw(fields ...string) []byte {
 	n.t.Helper()
 	args := make([][]byte, len(fields))
@@ -110,7 +110,7 @@ func (n *zsetNode) raw(fields ...string) []byte {
 	return out.Buf
 }
 
-// do runs a command line without quotes; line breaks of the reply become spaces.
+// do runs a command line, without support for quoting, and returns the reply with line breaks replaced by spaces.
 func (n *zsetNode) do(line string) string {
 	n.t.Helper()
 	return strings.TrimSuffix(strings.ReplaceAll(string(n.raw(strings.Fields(line)...)), "\r\n", " "), " ")
@@ -170,7 +170,7 @@ func TestZsetBlocking(t *testing.T) {
 		b.Waiter.Claim = func() bool { return got == nil }
 		b.Waiter.Done = func(resp []byte) { got = bytes.Clone(resp) }
 		if string(b.TimedOut) != "*-1\r\n" {
-			t.Errorf("%s: on timeout replies %q", c.command, b.TimedOut)
+			t.Errorf("%s: timeout reply is %q", c.command, b.TimedOut)
 		}
 		n.expect("ZADD z 1 a 2 b 3 c", ":3")
 		text := strings.TrimSuffix(strings.ReplaceAll(string(got), "\r\n", " "), " ")
@@ -178,7 +178,7 @@ func TestZsetBlocking(t *testing.T) {
 			t.Errorf("%s\n got %s\nwant %s", c.command, text, c.want)
 		}
 		if k := n.do("ZCARD z"); (c.want[1] == '2' && strings.Contains(c.want, "*3")) != (k == ":0") {
-			t.Errorf("%s: left %s elements", c.command, k)
+			t.Errorf("%s: %s elements remain", c.command, k)
 		}
 	}
 }
@@ -198,11 +198,11 @@ func TestZsetBlockingErrors(t *testing.T) {
 		n.expect(c[0], c[1])
 	}
 	if len(n.blocked) != 0 {
-		t.Errorf("%d refused commands wait", len(n.blocked))
+		t.Errorf("%d rejected commands blocked", len(n.blocked))
 	}
 }
 
-// A store that a saga undoes must leave source and destination as they were.
+// TestZsetStoreRollback verifies that rolling back a store step restores the destination.
 func TestZsetStoreRollback(t *testing.T) {
 	n := newZsetNode(t, 1)
 	n.do("ZADD a 1 x 2 y")

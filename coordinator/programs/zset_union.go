@@ -10,8 +10,8 @@ var zunionSpec = command.Spec{
 	Number:     264,
 	Group:      command.GroupSortedSet,
 	Since:      "6.2.0",
-	Summary:    "The members that any of the sorted sets has, with combined scores",
-	Complexity: "O(N)+O(M*log(M)), N the members of all sets and M those of the outcome",
+	Summary:    "Returns the members that are in at least one of the given sorted sets, with aggregated scores",
+	Complexity: "O(N)+O(M*log(M)), where N is the total size of all inputs and M is the size of the result",
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -37,8 +37,8 @@ var zunionstoreSpec = command.Spec{
 	Number:     265,
 	Group:      command.GroupSortedSet,
 	Since:      "2.0.0",
-	Summary:    "ZUNION, stored in a key",
-	Complexity: "O(N)+O(M*log(M)), N the members of all sets and M those of the outcome",
+	Summary:    "Runs ZUNION and stores the result in a key",
+	Complexity: "O(N)+O(M*log(M)), where N is the total size of all inputs and M is the size of the result",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM | command.MovableKeys,
 	ACL:        command.CatSortedSet,
@@ -63,8 +63,8 @@ var zunionstoreSpec = command.Spec{
 func zunion(t *saga.Tx)      { zsetAlgebra(t, zsetQuery{op: zsetUnion, numkeysAt: 1}) }
 func zunionstore(t *saga.Tx) { zsetAlgebra(t, zsetQuery{op: zsetUnion, numkeysAt: 2}) }
 
-// union reads all inputs. Scores of one member are aggregated in the order of the
-// inputs: sums of doubles depend on it.
+// union reads and merges all inputs. The scores of a member are aggregated in input order, because floating-point sums
+// depend on the order.
 func (q *zsetQuery) union(t *saga.Tx) []zsetElement {
 	q.readAll(t, q.inputs)
 	total := 0

@@ -1,3 +1,3 @@
-// Package access remembers what a node has refused its clients: the entries of ACL LOG, and the wrong passwords of each
-// address. Users and their rules are in shard/command/acl.
+// Package access records the requests that a node has denied. Log holds the entries of ACL LOG, and LoginLimiter counts
+// failed logins by address. Users and their rules are defined in shard/command/acl.
 package access

@@ -7,31 +7,32 @@ import (
 )
 
 const (
-	// An entry stands for an equal one too, if it is among the latest sameAmong and at most sameWithin milliseconds old.
+	// A new entry is merged with an identical one that is among the last mergeDepth entries and at most
+	// mergeWindowMillis old.
 	mergeDepth        = 10
 	mergeWindowMillis = 60_000
-	// maxName is how many bytes of a user's name an entry keeps. Who logs in can give any.
+	// maxUserNameBytes limits the user name stored in an entry, because a client can send any name when it logs in.
 	maxUserNameBytes = 1024
 )
 
-// Refusal is what was refused, in the words of ACL LOG.
+// Denial describes a denied request, using the fields of ACL LOG.
 type Denial struct{ Reason, Context, Object, User string }
 
 // Entry is an entry of ACL LOG.
 type Entry struct {
 	Denial
 	Count  int64
-	At     int64  // of the latest, Unix milliseconds
-	Client string // of the latest, its line of CLIENT LIST
+	At     int64  // time of the latest occurrence, in Unix milliseconds
+	Client string // CLIENT LIST line of the latest client to be denied
 }
 
-// Log has the latest refusals. The zero value is empty. It is safe for concurrent use.
+// Log holds the most recent denials. The zero value is an empty log, and a Log is safe for concurrent use.
 type Log struct {
 	mu      sync.Mutex
-	entries []Entry // the latest last
+	entries []Entry // oldest first
 }
 
-// Add adds an entry, or counts it with an equal one. It keeps most entries.
+// Add appends an entry or merges it with a recent identical one. It keeps at most limit entries.
 func (l *Log) Add(e Entry, limit int64) {
 	e.User = strings.Clone(e.User[:min(len(e.User), maxUserNameBytes)])
 	l.mu.Lock()
@@ -49,7 +50,7 @@ func (l *Log) Add(e Entry, limit int64) {
 	}
 }
 
-// Entries returns all entries, the latest last.
+// Entries returns a copy of all entries, oldest first.
 func (l *Log) Entries() []Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	// window is for how long the wrong passwords of an address count, from the first one on.
+	// failureWindow is how long failed logins count against an address, measured from the first failure.
 	failureWindow = time.Minute
-	// maxAddresses is how many addresses are remembered. A further one takes the place of any other.
+	// maxAddresses limits the number of tracked addresses. At the limit, a new address evicts an arbitrary one.
 	maxAddresses = 10_000
-	// hostBits is the length of the IPv6 prefix that one machine usually has to itself.
+	// hostBits is the length of the IPv6 prefix that usually belongs to a single machine.
 	hostBits = 64
 )
 
-// Attempts limits how fast passwords can be guessed. The same wrong password counts once, so a program with an old password
-// does not lock out others at its address. The zero value is ready. It is safe for concurrent use.
+// LoginLimiter limits the rate at which passwords can be guessed. Repeating the same wrong password counts only once,
+// so an application with an outdated password does not lock out other clients at its address. The zero value is ready
+// to use, and a LoginLimiter is safe for concurrent use.
 type LoginLimiter struct {
 	mu        sync.Mutex
 	byAddress map[netip.Prefix]failures
@@ -26,12 +27,13 @@ type LoginLimiter struct {
 
 type failures struct {
 	since  time.Time
-	hashes []uint64 // hashes of name and password
+	hashes []uint64 // one hash per distinct user name and password
 }
 
 var seed = maphash.MakeSeed()
 
-// source returns who counts as one with "ip:port". All clients of a Unix socket do.
+// addressPrefix returns the prefix under which failures from remote ("ip:port") are counted. All Unix socket clients
+// share one prefix.
 func addressPrefix(remote string) netip.Prefix {
 	addr, _ := netip.ParseAddrPort(remote)
 	ip := addr.Addr().Unmap()
@@ -39,7 +41,8 @@ func addressPrefix(remote string) netip.Prefix {
 	return p
 }
 
-// Barred tells whether a client at "ip:port" must wait, as most different passwords from there were wrong. 0 is no limit.
+// Blocked reports whether logins from remote ("ip:port") are blocked because that address has tried limit distinct
+// wrong passwords within failureWindow. A limit of 0 disables blocking.
 func (a *LoginLimiter) Blocked(remote string, limit int, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -50,7 +53,7 @@ func (f failures) blocked(limit int, now time.Time) bool {
 	return limit > 0 && len(f.hashes) >= limit && now.Sub(f.since) < failureWindow
 }
 
-// Check calls verify, which reports whether a password is correct, and counts the password if it is not. If barred is
+// Check calls verify, which reports whether the password is correct, and records a failure if it is not. If blocked is
 // true, the caller must not reveal the result of verify. The limit is checked again after verify, because concurrent
 // attempts from the same address may have reached it in the meantime.
 func (a *LoginLimiter) Check(remote, name, password string, limit int, now time.Time, verify func() bool) (blocked bool) {
@@ -63,7 +66,7 @@ func (a *LoginLimiter) Check(remote, name, password string, limit int, now time.
 	return a.RecordFailure(remote, name, password, limit, now)
 }
 
-// Failed counts a wrong password. It reports whether the address had already reached the limit.
+// RecordFailure records a wrong password. It reports whether the address had already reached the limit.
 func (a *LoginLimiter) RecordFailure(remote, name, password string, limit int, now time.Time) (blocked bool) {
 	prefix, hash := addressPrefix(remote), maphash.Comparable(seed, [2]string{name, password})
 	a.mu.Lock()

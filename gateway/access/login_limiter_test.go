@@ -14,14 +14,14 @@ func TestLoginLimiterBlocksByAddress(t *testing.T) {
 	}
 	for remote, want := range map[string]bool{"10.0.0.1:3": true, "10.0.0.2:1": false, "[2001:db8::3]:1": true, "[2001:db8:1::1]:1": false, "/socket:0": false} {
 		if a.Blocked(remote, 2, now) != want || a.Blocked(remote, 2, now.Add(failureWindow)) {
-			t.Errorf("%s: want barred %v, for a minute at most", remote, want)
+			t.Errorf("%s: want blocked = %v, and unblocked after a minute", remote, want)
 		}
 	}
 	for i := range maxAddresses + 10 {
 		a.RecordFailure(fmt.Sprintf("10.1.%d.%d:1", i/256, i%256), "u", "p", 2, now)
 	}
 	if len(a.byAddress) > maxAddresses {
-		t.Errorf("%d addresses are remembered", len(a.byAddress))
+		t.Errorf("%d addresses are tracked, want at most maxAddresses", len(a.byAddress))
 	}
 }
 
@@ -33,12 +33,12 @@ func TestOverlappingAttemptsCannotExceedTheLimit(t *testing.T) {
 		now := time.Now()
 		blocked := a.Check(remote, "u", "first", 1, now, func() bool {
 			if a.Check(remote, "u", "second", 1, now, func() bool { return false }) {
-				t.Error("the attempt that reached the limit was barred")
+				t.Error("the attempt that reached the limit was blocked")
 			}
 			return correct
 		})
 		if !blocked {
-			t.Errorf("an attempt beyond the limit was answered (correct password: %v)", correct)
+			t.Errorf("an attempt beyond the limit was not blocked (correct password: %v)", correct)
 		}
 	}
 }

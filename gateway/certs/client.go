@@ -6,9 +6,9 @@ import (
 	"os"
 )
 
-// Client returns the configuration with which a node connects to another server, for an import or MIGRATE. setting returns the
-// value of a setting by its name. The node trusts the system's authorities and its own. Unlike Redis it checks that the
-// server's certificate is for the host that it has asked for.
+// ClientConfig returns the TLS configuration for outgoing connections to another server, as used by imports and
+// MIGRATE. The setting function looks up a setting by name. The node trusts the system's certificate authorities as
+// well as its configured ones. Unlike Redis, it verifies that the server's certificate matches the host name.
 func ClientConfig(setting func(name string) string) (*tls.Config, error) {
 	o := Options{
 		CertFile: setting("tls-client-cert-file"), KeyFile: setting("tls-client-key-file"),
@@ -22,7 +22,7 @@ func ClientConfig(setting func(name string) string) (*tls.Config, error) {
 		c.RootCAs = x509.NewCertPool()
 	}
 	for _, name := range o.caFiles() {
-		text, _ := os.ReadFile(name) // the handshake tells of an authority that is missing
+		text, _ := os.ReadFile(name) // an unreadable CA file shows up as a handshake error
 		c.RootCAs.AppendCertsFromPEM(text)
 	}
 	if o.CertFile != "" {

@@ -1,3 +1,3 @@
-// Package certs makes the TLS configuration of a node's ports for clients from Redis's tls-* settings, and reads the files
-// again when they change. TLS between nodes is in actors/transport.
+// Package certs builds the TLS configuration for a node's client ports from the Redis tls-* settings, and reloads the
+// certificate files when they change. TLS between nodes is handled by actors/transport.
 package certs

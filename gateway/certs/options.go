@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Options are the settings of these names, with "tls-" before them.
+// Options holds the tls-* settings. Each field corresponds to the setting of the same name, such as tls-cert-file.
 type Options struct {
 	CertFile, KeyFile     string
 	CACertFile, CACertDir string
@@ -24,16 +24,16 @@ type Options struct {
 	SessionCacheTimeout   time.Duration
 }
 
-// Error is why a setting cannot be used.
+// Error reports an invalid TLS setting.
 type Error struct{ Setting, Reason string }
 
 func (e *Error) Error() string { return e.Setting + ": " + e.Reason }
 
-// Load reads the files, and returns the configuration of a server. Its error is an *Error.
+// Load reads the certificate files and returns a server configuration. Any error is of type *Error.
 func (o *Options) Load() (*tls.Config, error) {
 	c := &tls.Config{
 		SessionTicketsDisabled:      !o.SessionCaching || o.SessionCacheTimeout == 0,
-		DynamicRecordSizingDisabled: true, // each record is a system call
+		DynamicRecordSizingDisabled: true, // small records would cost one system call each
 	}
 	for _, apply := range []func(*tls.Config) error{o.loadCertificate, o.loadClientCAs, o.applyVersions, o.applyCiphers} {
 		if err := apply(c); err != nil {
@@ -45,7 +45,7 @@ func (o *Options) Load() (*tls.Config, error) {
 
 func readFile(setting, name string) ([]byte, error) {
 	if name == "" {
-		return nil, &Error{setting, "TLS needs this file; `troupe cert` makes all that it needs"}
+		return nil, &Error{setting, "this file is required for TLS; run `troupe cert` to generate the required files"}
 	}
 	text, err := os.ReadFile(name)
 	if err != nil {
@@ -66,18 +66,18 @@ func (o *Options) loadCertificate(c *tls.Config) error {
 	pair, err := tls.X509KeyPair(cert, key)
 	switch {
 	case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
-		return &Error{"tls-key-file", "keys with a passphrase are not supported: `openssl pkey -in " + o.KeyFile + "` removes it"}
+		return &Error{"tls-key-file", "passphrase-protected keys are not supported; remove the passphrase with `openssl pkey -in " + o.KeyFile + "`"}
 	case err != nil:
-		return &Error{"tls-cert-file", fmt.Sprintf("%s with the key %s: %v", o.CertFile, o.KeyFile, err)}
+		return &Error{"tls-cert-file", fmt.Sprintf("cannot load %s with key %s: %v", o.CertFile, o.KeyFile, err)}
 	}
 	c.Certificates = []tls.Certificate{pair}
 	return nil
 }
 
-// authorityFiles returns the files that may have certificates of authorities.
+// caFiles returns the files that may contain CA certificates: CACertFile, followed by the entries of CACertDir.
 func (o *Options) caFiles() []string {
 	names := []string{o.CACertFile}
-	entries, _ := os.ReadDir(o.CACertDir) // authorities tells of a folder that cannot be read
+	entries, _ := os.ReadDir(o.CACertDir) // loadClientCAs reports an unreadable directory
 	for _, e := range entries {
 		names = append(names, filepath.Join(o.CACertDir, e.Name()))
 	}
@@ -86,7 +86,7 @@ func (o *Options) caFiles() []string {
 
 func (o *Options) loadClientCAs(c *tls.Config) error {
 	c.ClientAuth = map[string]tls.ClientAuthType{"yes": tls.RequireAndVerifyClientCert, "optional": tls.VerifyClientCertIfGiven}[o.AuthClients]
-	c.ClientCAs = x509.NewCertPool() // never the system's
+	c.ClientCAs = x509.NewCertPool() // the system's CAs are never trusted for client certificates
 	inFile, inDir := false, false
 	for i, name := range o.caFiles() {
 		text, _ := os.ReadFile(name)
@@ -96,11 +96,11 @@ func (o *Options) loadClientCAs(c *tls.Config) error {
 	}
 	switch {
 	case o.CACertFile != "" && !inFile:
-		return &Error{"tls-ca-cert-file", o.CACertFile + " cannot be read, or has no certificate"}
+		return &Error{"tls-ca-cert-file", o.CACertFile + " is unreadable or contains no certificate"}
 	case o.CACertDir != "" && !inDir:
-		return &Error{"tls-ca-cert-dir", o.CACertDir + " cannot be read, or has no certificate"}
+		return &Error{"tls-ca-cert-dir", o.CACertDir + " is unreadable or contains no certificate"}
 	case c.ClientAuth != tls.NoClientCert && !inFile && !inDir:
-		return &Error{"tls-ca-cert-file", "give the authority that signs the certificates of clients, or say tls-auth-clients no"}
+		return &Error{"tls-ca-cert-file", "specify the CA that signs client certificates, or set tls-auth-clients to no"}
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (o *Options) applyVersions(c *tls.Config) error {
 		all = append(all, map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[word])
 	}
 	if slices.Contains(all, 0) {
-		return &Error{"tls-protocols", "give TLSv1.2, TLSv1.3 or both"}
+		return &Error{"tls-protocols", "must be TLSv1.2, TLSv1.3 or both"}
 	}
 	if c.MinVersion = tls.VersionTLS12; len(all) > 0 {
 		c.MinVersion, c.MaxVersion = slices.Min(all), slices.Max(all)
@@ -119,7 +119,8 @@ func (o *Options) applyVersions(c *tls.Config) error {
 	return nil
 }
 
-// suites are the ciphers of TLS 1.2 that a node offers, by OpenSSL's names. All have forward secrecy and authenticated encryption.
+// cipherSuites maps OpenSSL names to the TLS 1.2 cipher suites that a node offers. All of them provide forward secrecy
+// and authenticated encryption.
 var cipherSuites = map[string]uint16{
 	"ECDHE-ECDSA-AES128-GCM-SHA256": tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
 	"ECDHE-ECDSA-AES256-GCM-SHA384": tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
@@ -129,17 +130,18 @@ var cipherSuites = map[string]uint16{
 	"ECDHE-RSA-CHACHA20-POLY1305":   tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// OpenSSL's groups of ciphers that have all of suites, and those that have none.
+// These are the OpenSSL cipher groups that include all of cipherSuites, and those that include none of them.
 var (
 	fullCipherGroups  = strings.Fields("DEFAULT HIGH ALL ECDHE EECDH")
 	emptyCipherGroups = strings.Fields("MEDIUM LOW EXP EXPORT NULL aNULL eNULL ADH DH DHE EDH DSS PSK SRP kRSA MD5 SHA1 RC4 DES 3DES @STRENGTH")
 )
 
-// ciphers reads OpenSSL's lists of ciphers. It refuses what it does not understand, as that may be meant to forbid one.
+// applyCiphers parses the OpenSSL cipher lists. It rejects syntax that it does not understand, because that syntax
+// might be intended to exclude a cipher.
 func (o *Options) applyCiphers(c *tls.Config) error {
 	for _, name := range []string{"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"} {
 		if o.Ciphersuites != "" && !strings.Contains(o.Ciphersuites, name) {
-			return &Error{"tls-ciphersuites", "ciphers of TLS 1.3 cannot be switched off, such as " + name + ": leave this setting out"}
+			return &Error{"tls-ciphersuites", "TLS 1.3 cipher suites such as " + name + " cannot be disabled; remove this setting"}
 		}
 	}
 	allowed, forbidden := map[string]bool{}, map[string]bool{}
@@ -154,7 +156,7 @@ func (o *Options) applyCiphers(c *tls.Config) error {
 		case strings.Contains(name, "-") || slices.Contains(emptyCipherGroups, name):
 			into[name] = true
 		default:
-			return &Error{"tls-ciphers", word + " is not supported: name ciphers one by one, such as ECDHE-RSA-AES256-GCM-SHA384"}
+			return &Error{"tls-ciphers", word + " is not supported; list ciphers individually, for example ECDHE-RSA-AES256-GCM-SHA384"}
 		}
 	}
 	for name, id := range cipherSuites {
@@ -163,7 +165,7 @@ func (o *Options) applyCiphers(c *tls.Config) error {
 		}
 	}
 	if len(c.CipherSuites) == 0 {
-		return &Error{"tls-ciphers", "a node has none of these ciphers, only those with ECDHE and GCM or CHACHA20"}
+		return &Error{"tls-ciphers", "none of these ciphers is supported; use ECDHE with GCM or CHACHA20"}
 	}
 	return nil
 }

@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// Source has the present configuration. It is safe for concurrent use.
+// Source provides the current server TLS configuration. It is safe for concurrent use.
 type Source struct {
 	log     *slog.Logger
 	options atomic.Pointer[Options]
 
 	mu            sync.Mutex
 	config        *tls.Config
-	loadedOptions Options   // what it was last loaded from, or tried to
-	stamps        string    // of the files, then
-	loadedAt      time.Time // then
+	loadedOptions Options   // options used by the last load attempt
+	stamps        string    // result of fileStamps at the last load attempt
+	loadedAt      time.Time // time of the last load attempt
 }
 
-// NewSource returns a source, or the *Error of Options.Load.
+// NewSource loads the initial configuration and returns a Source. It fails with the *Error from Options.Load.
 func NewSource(o Options, log *slog.Logger) (s *Source, err error) {
 	s = &Source{log: log, loadedOptions: o, stamps: o.fileStamps(), loadedAt: time.Now()}
 	s.Set(o)
@@ -32,12 +32,13 @@ func NewSource(o Options, log *slog.Logger) (s *Source, err error) {
 	return s, nil
 }
 
-// Set changes the options for later handshakes.
+// Set changes the options for subsequent handshakes.
 func (s *Source) Set(o Options) { s.options.Store(&o) }
 
-// Config returns the configuration for one handshake, which the caller must not change. If files have changed it reads them
-// again; while they cannot be used, such as a certificate whose key is not written yet, the old ones stay. Sessions of one
-// configuration cannot be resumed with the next, so they end with a change of the authority, and after SessionCacheTimeout.
+// Config returns the configuration for one handshake. The caller must not modify it. Config reloads the files if they
+// have changed, and keeps the previous configuration while the new files are unusable, for example when a certificate
+// has been written but its key has not. TLS sessions cannot be resumed across a reload, so they expire when the CA
+// changes, and after SessionCacheTimeout.
 func (s *Source) Config() *tls.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,17 +49,17 @@ func (s *Source) Config() *tls.Config {
 	}
 	s.loadedOptions, s.stamps, s.loadedAt = o, stamps, time.Now()
 	if config, err := o.Load(); err != nil {
-		s.log.Warn("the files for TLS have changed and cannot be used: the old ones stay", "error", err)
+		s.log.Warn("TLS reload failed; keeping the previous certificates", "error", err)
 	} else {
 		s.config = config
 	}
 	return s.config
 }
 
-// Ends returns when the present certificate ends.
+// NotAfter returns the expiry time of the current certificate.
 func (s *Source) NotAfter() time.Time { return s.Config().Certificates[0].Leaf.NotAfter }
 
-// stamps returns a text that changes when one of the files does.
+// fileStamps returns a string that changes whenever one of the certificate files changes.
 func (o *Options) fileStamps() string {
 	var b []byte
 	for _, name := range append(o.caFiles(), o.CertFile, o.KeyFile) {

@@ -22,7 +22,7 @@ func aclList(s *session.Session, r *session.LocalCall) {
 	writeEach(r.Out, currentUsers(s.Server).All(), (*acl.User).Line)
 }
 
-// writeEach writes an array with a text for each element of list.
+// writeEach writes an array that contains one string for each element of list.
 func writeEach[T any](w *reply.Writer, list []T, text func(T) string) {
 	w.Array(len(list))
 	for _, v := range list {
@@ -55,7 +55,7 @@ func aclGetuser(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// oneOption refuses more than one word behind the subcommand.
+// checkAtMostOneOption reports whether at most one argument follows the subcommand, and writes an error if not.
 func checkAtMostOneOption(r *session.LocalCall) bool {
 	if len(r.Args) > 3 {
 		r.Out.Error(errBadSubcommand("ACL", r.Args[1]))

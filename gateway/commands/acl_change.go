@@ -62,18 +62,18 @@ func aclLoad(s *session.Session, r *session.LocalCall) {
 	}, (*reply.Writer).OK)
 }
 
-// LogSkippedRules logs the rules that were left out when the draft was loaded from a file.
+// LogSkippedRules logs the rules that were skipped when the draft was loaded from a file.
 func LogSkippedRules(d *acl.Draft) {
 	if skipped := d.Skipped(); len(skipped) > 0 {
-		slog.Warn("ACL rules have no effect because Troupe does not have the commands that they name",
+		slog.Warn("ignoring ACL rules for commands that Troupe does not implement",
 			"rules", strings.Join(skipped, ", "))
 	}
 }
 
-// changeUsers changes the users, and answers when all nodes obey them. A node that stays silent has no lease by then, and
-// gets none before it has the change.
+// runUserChange applies edit to the ACL users and replies once every node enforces the result. A node that does not
+// respond has lost its lease by the time the wait ends, and cannot renew the lease until it has applied the change.
 func runUserChange(s *session.Session, r *session.LocalCall, edit func(*acl.Draft) error, writeReply func(*reply.Writer)) {
-	if reason := s.Server.Loading(); reason != "" { // the catalog is not there yet
+	if reason := s.Server.Loading(); reason != "" { // the catalog is not available yet
 		r.Out.Error(reason)
 		return
 	}
@@ -107,13 +107,14 @@ func runUserChange(s *session.Session, r *session.LocalCall, edit func(*acl.Draf
 	})
 }
 
-// aclEpochHere tells which users the node obeys. It gets them from the catalog.
+// aclEpochForPeer replies with the epoch of the ACL users that this node enforces. The users themselves are distributed
+// through the catalog.
 func aclEpochForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(currentUsers(srv).Epoch))
 }
 
-// ChangeUsers changes the users of the cluster, or of a node that is in none, and returns when this node obeys them. If
-// another change comes first, edit is called again, with that.
+// ChangeUsers applies edit to the ACL users of the cluster, or of the node if it is isolated, and returns once this
+// node enforces the result. If a concurrent change commits first, edit is called again on the updated users.
 func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft) error) error {
 	store, ok := srv.Cluster.(session.SettingsSwapper)
 	if !ok {
@@ -126,7 +127,7 @@ func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft)
 		}
 		after := d.Store(rand.Text())
 		if len(after.Text) > catalog.MaxUsersBytes {
-			return fmt.Errorf("the rules of all users may take %d KiB together: delete users, or give them fewer rules", catalog.MaxUsersBytes>>10)
+			return fmt.Errorf("the rules of all users are limited to %d KiB in total; delete users or shorten their rules", catalog.MaxUsersBytes>>10)
 		}
 		unchanged := after.SameUsers(before.Stored)
 		if unchanged { // The swap then only verifies that this node's users are current, which needs no log entry.
@@ -149,13 +150,14 @@ func ChangeUsers(ctx context.Context, srv *session.Server, edit func(*acl.Draft)
 	}
 }
 
-// DraftUsers returns the users that a node obeys, and a draft of the next ones.
+// DraftUsers returns the ACL users that the node currently enforces, and an editable draft of them.
 func DraftUsers(srv *session.Server) (*acl.Users, *acl.Draft) {
 	l := srv.Limits.Load()
 	return l.Users, l.Users.Draft(acl.RuleContext{Table: srv.Table, AllChannels: l.AllChannels})
 }
 
-// aclSave writes the aclfile of every node that has one, as any of them may found the next cluster.
+// aclSave implements ACL SAVE. It writes the aclfile on every node that has one, because any of them may bootstrap the
+// next cluster.
 func aclSave(s *session.Session, r *session.LocalCall) {
 	if s.Server.Config.Value("aclfile") == "" {
 		r.Out.Error(errNoACLFile)
@@ -167,7 +169,7 @@ func aclSave(s *session.Session, r *session.LocalCall) {
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its aclfile is not written"))
+			r.Out.Error(errUnresponsive(unresponsive, "its aclfile may not have been written"))
 			return
 		}
 		for i := range a {
@@ -195,9 +197,9 @@ func saveUsers(srv *session.Server) reply.Error {
 		return ""
 	}
 	users, draft := DraftUsers(srv)
-	err := draft.Load(name, users.File()) // a pattern in a selector cannot end with ")" there
+	err := draft.Load(name, users.File()) // the file format cannot express a selector pattern that ends in ")"
 	if err != nil {
-		err = fmt.Errorf("the file could not be read again: %w", err)
+		err = fmt.Errorf("the saved file would not be loadable: %w", err)
 	} else if err = replaceFile(name, users.File(), 0o600); err == nil {
 		return ""
 	}
@@ -205,13 +207,13 @@ func saveUsers(srv *session.Server) reply.Error {
 	return clientError(srv, fmt.Errorf("%s at %s: %w", "There was an error trying to save the ACLs", cmp.Or(node, "this node"), err))
 }
 
-// replaceFile writes a file. After a crash the file is the old or the new one.
+// replaceFile replaces a file atomically: after a crash, the file has either its old or its new contents.
 func replaceFile(name, text string, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".tmp-*")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // it is gone if all went well
+	defer os.Remove(f.Name()) // no-op after a successful rename
 	_, err = f.WriteString(text)
 	if err := cmp.Or(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err

@@ -11,17 +11,17 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// usualDenials is how many entries ACL LOG shows unasked.
+// defaultACLLogCount is the number of entries that ACL LOG returns by default.
 const defaultACLLogCount = 10
 
-// Describe returns a client's line of CLIENT LIST, without its end.
+// DescribeClient returns a client's CLIENT LIST line without the trailing newline.
 func DescribeClient(c *session.Session) string {
 	return strings.TrimSuffix(string(appendClientLine(nil, c, nil, time.Now())), "\n")
 }
 
 func isLogReset(args [][]byte) bool { return len(args) == 3 && equalFold(args[2], "reset") }
 
-// aclLog shows or empties the logs of all nodes.
+// aclLog implements ACL LOG. It returns or resets the logs of all nodes.
 func aclLog(s *session.Session, r *session.LocalCall) {
 	n, ok := int64(defaultACLLogCount), checkAtMostOneOption(r)
 	if len(r.Args) == 3 && !isLogReset(r.Args) {
@@ -33,7 +33,7 @@ func aclLog(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		switch unresponsive := s.Server.Unresponsive(a); {
 		case unresponsive != "":
-			r.Out.Error(errUnresponsive(unresponsive, "its part of the log cannot be reached"))
+			r.Out.Error(errUnresponsive(unresponsive, "its ACL log is unavailable"))
 		case isLogReset(r.Args):
 			aclLogForPeer(s.Server, r.Args, r.Out)
 		default:
@@ -43,7 +43,7 @@ func aclLog(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// denialFields is how many values aclLogHere writes for an entry.
+// denialFields is the number of values that aclLogForPeer writes for each entry.
 const denialFields = 7
 
 func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
@@ -61,7 +61,7 @@ func aclLogForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	}
 }
 
-// allDenials returns the entries of this node and of those that have answered, the latest first.
+// mergeDenials merges this node's entries with those of the peers that responded, newest first.
 func mergeDenials(srv *session.Server, a session.PeerReplies) []access.Entry {
 	list := srv.ACL.Log.Entries()
 	for i := range a {

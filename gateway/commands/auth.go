@@ -12,8 +12,8 @@ var authSpec = command.Spec{
 	Number:     3,
 	Group:      command.GroupConnection,
 	Since:      "1.0.0",
-	Summary:    "Proves who the client is",
-	Complexity: "O(N), N the user's passwords",
+	Summary:    "Authenticates the client",
+	Complexity: "O(N), where N is the number of passwords of the user",
 	Arity:      -2,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy,
 	ACL:        command.CatConnection,
@@ -23,7 +23,7 @@ var authSpec = command.Spec{
 		{Name: "password", Type: command.ArgString},
 	},
 	History: []command.Change{
-		{Since: "6.0.0", What: "Takes a user's name before the password."},
+		{Since: "6.0.0", What: "Takes a user name before the password."},
 	},
 }
 

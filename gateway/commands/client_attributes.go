@@ -13,7 +13,7 @@ var clientGetnameSpec = command.Spec{
 	Number:     18,
 	Group:      command.GroupConnection,
 	Since:      "2.6.9",
-	Summary:    "The name of this connection",
+	Summary:    "Returns the name of this connection",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -26,7 +26,7 @@ var clientIDSpec = command.Spec{
 	Number:     20,
 	Group:      command.GroupConnection,
 	Since:      "5.0.0",
-	Summary:    "The number of this connection",
+	Summary:    "Returns the ID of this connection",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -39,7 +39,7 @@ var clientNoEvictSpec = command.Spec{
 	Number:     24,
 	Group:      command.GroupConnection,
 	Since:      "7.0.0",
-	Summary:    "Spares this connection when client memory runs short",
+	Summary:    "Exempts this connection from client eviction",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
@@ -53,13 +53,13 @@ var clientNoEvictSpec = command.Spec{
 	},
 }
 
-// clientNoTouchRow is of Redis 7.2.
+// clientNoTouchSpec describes CLIENT NO-TOUCH, which was added in Redis 7.2.
 var clientNoTouchSpec = command.Spec{
 	Name:       "no-touch",
 	Number:     414,
 	Group:      command.GroupConnection,
 	Since:      "7.2.0",
-	Summary:    "Leaves keys as long unused as they are, whatever this connection does with them",
+	Summary:    "Stops this connection's commands from updating key access times",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -73,7 +73,7 @@ var clientReplySpec = command.Spec{
 	Number:     25,
 	Group:      command.GroupConnection,
 	Since:      "3.2.0",
-	Summary:    "Switches this connection's replies off and on",
+	Summary:    "Turns replies to this connection on or off",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -93,7 +93,7 @@ var clientSetnameSpec = command.Spec{
 	Number:     26,
 	Group:      command.GroupConnection,
 	Since:      "2.6.9",
-	Summary:    "Names this connection",
+	Summary:    "Sets the name of this connection",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -130,7 +130,7 @@ func errAttributeTooLong(attribute string) reply.Error {
 	return reply.Error(fmt.Sprintf("ERR %s cannot be longer than %d bytes.", attribute, maxClientAttribute))
 }
 
-// setClientName sets the name of a client, or returns why the name is invalid.
+// setClientName sets the client's name, or returns an error if the name is invalid.
 func setClientName(s *session.Session, name []byte) reply.Error {
 	switch {
 	case len(name) > maxClientAttribute:
@@ -142,8 +142,7 @@ func setClientName(s *session.Session, name []byte) reply.Error {
 	return ""
 }
 
-// validName tells whether a name is of visible ASCII characters, as a line of
-// CLIENT LIST needs it.
+// validName reports whether name consists only of visible ASCII characters, as the CLIENT LIST format requires.
 func validName(name []byte) bool {
 	for _, b := range name {
 		if b < '!' || b > '~' {
@@ -159,7 +158,7 @@ func clientNoEvict(s *session.Session, r *session.LocalCall) { setOnOff(r, &s.No
 
 func clientNoTouch(s *session.Session, r *session.LocalCall) { setOnOff(r, &s.NoTouch) }
 
-// onOff sets what the command's last word says.
+// setOnOff sets a flag from the command's ON or OFF argument and writes the reply.
 func setOnOff(r *session.LocalCall, setting *bool) {
 	switch {
 	case argIs(r, 2, "on"):
@@ -173,7 +172,7 @@ func setOnOff(r *session.LocalCall, setting *bool) {
 	r.Out.OK()
 }
 
-// clientReply answers to ON only.
+// clientReply implements CLIENT REPLY. Only ON produces a reply.
 func clientReply(s *session.Session, r *session.LocalCall) {
 	switch {
 	case argIs(r, 2, "on"):
@@ -185,7 +184,7 @@ func clientReply(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(reply.ErrSyntax)
 	case s.Replies.Mode == session.ReplyOn:
 		s.Replies.Mode = session.ReplySkip
-	case s.Replies.Mode == session.ReplySkip: // this command is the one that is skipped
+	case s.Replies.Mode == session.ReplySkip: // the reply to this command is itself being skipped
 		s.Replies.Mode = session.ReplySkipNext
 	}
 }

@@ -15,8 +15,8 @@ var clientKillSpec = command.Spec{
 	Number:     22,
 	Group:      command.GroupConnection,
 	Since:      "2.4.0",
-	Summary:    "Closes the connections that fit a filter",
-	Complexity: "O(N), N the connections",
+	Summary:    "Closes the connections that match a filter",
+	Complexity: "O(N), where N is the number of connections",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -41,10 +41,10 @@ var clientKillSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.8.12", What: "Takes filters by name."},
+		{Since: "2.8.12", What: "Takes named filters."},
 		{Since: "2.8.12", What: "Takes `ID`."},
 		{Since: "3.2.0", What: "`TYPE` knows `master`."},
-		{Since: "5.0.0", What: "`TYPE` knows `replica`, and `slave` as before."},
+		{Since: "5.0.0", What: "`TYPE` accepts `replica` as well as `slave`."},
 		{Since: "6.2.0", What: "Takes `LADDR`."},
 	},
 }
@@ -54,11 +54,11 @@ const (
 	errNoSuchClient     reply.Error = "ERR No such client"
 )
 
-// filter says which clients CLIENT KILL is about; empty fields admit any.
+// killFilter selects the clients that CLIENT KILL closes. An empty field matches every client.
 type killFilter struct {
 	id                int64
 	addr, laddr, kind string
-	user              []byte // nil: any
+	user              []byte // nil matches every user
 	skipMe, legacy    bool
 }
 
@@ -76,7 +76,7 @@ func clientKill(s *session.Session, r *session.LocalCall) {
 		unresponsive := s.Server.Unresponsive(a)
 		switch {
 		case unresponsive != "" && (f.legacy && killed == 0 || !f.legacy):
-			r.Out.Error(errUnresponsive(unresponsive, "its clients are not looked at, elsewhere "+strconv.FormatInt(killed, 10)+" were ended"))
+			r.Out.Error(errUnresponsive(unresponsive, "its clients were not checked; "+strconv.FormatInt(killed, 10)+" connections were closed on other nodes"))
 		case !f.legacy:
 			r.Out.Int(killed)
 		case killed == 0:
@@ -101,7 +101,8 @@ func clientKillForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Int(killMatching(srv, f, nil))
 }
 
-// nodeOf returns the node that has a client if that is another one.
+// remoteNodeOfClient returns the peer that the client with this ID is connected to, as a one-element slice. It returns
+// nil if the ID does not belong to a live peer.
 func remoteNodeOfClient(s *session.Session, id int64) (nodes []topology.MemberNumber) {
 	for _, n := range s.Server.Peers() {
 		if n == session.NodeOfClient(id) {
@@ -111,7 +112,7 @@ func remoteNodeOfClient(s *session.Session, id int64) (nodes []topology.MemberNu
 	return nodes
 }
 
-// parseFilter reads the arguments of CLIENT KILL. Its old form may kill the sender.
+// parseKillFilter parses the arguments of CLIENT KILL. The legacy single-address form does not skip the caller.
 func parseKillFilter(args [][]byte) (*killFilter, reply.Error) {
 	if len(args) == 3 {
 		return &killFilter{legacy: true, addr: string(args[2])}, ""
@@ -160,8 +161,8 @@ func (f *killFilter) matches(c *session.Session) bool {
 		(f.user == nil || string(f.user) == c.Info().User.Name)
 }
 
-// killAll closes the clients of this node that the filter admits and returns how
-// many. The sender, nil if it is another node's, is closed after it has got its reply.
+// killMatching closes this node's clients that match the filter and returns their number. The sender is closed only
+// after it has received its reply. It is nil if the command came from another node.
 func killMatching(srv *session.Server, f *killFilter, sender *session.Session) (killed int64) {
 	if sender != nil {
 		sender.UpdateInfo(0)

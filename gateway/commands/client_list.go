@@ -23,7 +23,7 @@ var clientInfoSpec = command.Spec{
 	Number:     21,
 	Group:      command.GroupConnection,
 	Since:      "6.2.0",
-	Summary:    "A line about this connection",
+	Summary:    "Describes this connection",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -37,8 +37,8 @@ var clientListSpec = command.Spec{
 	Number:     23,
 	Group:      command.GroupConnection,
 	Since:      "2.4.0",
-	Summary:    "A line about every connection",
-	Complexity: "O(N), N the connections",
+	Summary:    "Lists client connections",
+	Complexity: "O(N), where N is the number of connections",
 	Arity:      -2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -79,14 +79,15 @@ func clientList(s *session.Session, r *session.LocalCall) {
 		r.Out.Error(err)
 		return
 	}
-	input := s.InputBytes() // of this command, which may be answered later
+	input := s.InputBytes() // saved now, because the reply may be written in a later iteration
 	peers := s.Server.Peers()
-	if s.Port.NodeScoped(r.Cmd) || s.Server.Fenced() { // fenced: it has lost touch with them, and speaks for itself
+	// A fenced node has lost quorum, so it lists only its own clients.
+	if s.Port.NodeScoped(r.Cmd) || s.Server.Fenced() {
 		peers = nil
 	}
 	r.QueryNodes(s, peers, r.Args, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its clients are not known"))
+			r.Out.Error(errUnresponsive(unresponsive, "its clients cannot be listed"))
 			return
 		}
 		s.UpdateInfo(input)
@@ -118,10 +119,10 @@ func clientListForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Bulk(text)
 }
 
-// listing is what CLIENT LIST is asked for: all clients, or those of a kind, or some.
+// listFilter selects the clients that CLIENT LIST returns: all of them, those of one type, or those with the given IDs.
 type listFilter struct {
 	kind string
-	ids  []int64 // in the order, and as often, as they are named
+	ids  []int64 // in argument order, including duplicates
 }
 
 func parseListFilter(args [][]byte) (l listFilter, err reply.Error) {
@@ -143,17 +144,17 @@ func parseListFilter(args [][]byte) (l listFilter, err reply.Error) {
 	return l, err
 }
 
-// clientLine describes one client.
+// clientLine is one line of CLIENT LIST output.
 type clientLine struct {
 	id   int64
 	text []byte
 }
 
-// listRooms keep the memory of lists, which may be large, for the next ones.
+// listBuffers pools the buffers for CLIENT LIST output, which can be large.
 var listBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// lines appends descriptions of the clients of this node that are wanted to text, in
-// the order of their ids, and returns them one by one too.
+// lines appends a line to text for each matching client on this node, in ID order. It returns the individual lines and
+// the extended text.
 func (l *listFilter) lines(text []byte, srv *session.Server, r *session.LocalCall) (lines []clientLine, all []byte) {
 	named := map[int64]bool{}
 	for _, id := range l.ids {
@@ -172,10 +173,10 @@ func (l *listFilter) lines(text []byte, srv *session.Server, r *session.LocalCal
 	return lines, text
 }
 
-// usualLine is room for a client's line.
+// typicalLineBytes is the space preallocated for each client's line.
 const typicalLineBytes = 400
 
-// readLines reads what another node has written. Lines begin with id=.
+// parseClientLines splits a peer's CLIENT LIST output into lines. Each line starts with "id=".
 func parseClientLines(text []byte) (lines []clientLine) {
 	for line := range bytes.Lines(text) {
 		id, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte("id=")), []byte(" "))
@@ -184,8 +185,8 @@ func parseClientLines(text []byte) (lines []clientLine) {
 	return lines
 }
 
-// join puts the lines, which are in the order of ids, into that which was asked for. It returns false if
-// repeated ids make the text longer than limit bytes.
+// join concatenates lines, which must be sorted by ID, in the order that the client requested. It returns false if
+// repeated IDs make the output longer than limit bytes.
 func (l *listFilter) join(lines []clientLine, limit int) (out []byte, ok bool) {
 	if l.ids == nil {
 		for i := range lines {
@@ -205,7 +206,7 @@ func (l *listFilter) join(lines []clientLine, limit int) (out []byte, ok bool) {
 	return out, true
 }
 
-// The types of clients.
+// These are the client types of CLIENT LIST and CLIENT KILL.
 const (
 	typeNormal = "normal"
 	typePubSub = "pubsub"
@@ -237,9 +238,8 @@ func clientType(c *session.Session) string {
 	return typeNormal
 }
 
-// describe appends a client's line. r is the call that asks, if it is this node's.
-// Buffers are counted as far as they are the client's own: in between commands it has
-// none.
+// appendClientLine appends the CLIENT LIST line for c. r is the calling command, or nil if a peer made the request.
+// Only buffers that the client owns are counted, and a client owns none between commands.
 func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now time.Time) []byte {
 	i := c.Info()
 	queued := i.Queued
@@ -283,7 +283,7 @@ func appendClientLine(dst []byte, c *session.Session, r *session.LocalCall, now 
 	text("user", i.User.Name)
 	number("redir", tracking.RedirectID(i.Tracking))
 	number("resp", int64(i.Proto))
-	if i.Library != [2]string{} { // Redis 7.0 does not show it
+	if i.Library != [2]string{} { // omitted when unset, because Redis 7.0 does not have these fields
 		text("lib-name", i.Library[0])
 		text("lib-ver", i.Library[1])
 	}

@@ -13,7 +13,7 @@ var clientPauseSpec = command.Spec{
 	Number:     397,
 	Group:      command.GroupConnection,
 	Since:      "2.9.50",
-	Summary:    "Makes clients' commands wait for some time",
+	Summary:    "Pauses client commands for a given time",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
@@ -37,8 +37,8 @@ var clientUnpauseSpec = command.Spec{
 	Number:     398,
 	Group:      command.GroupConnection,
 	Since:      "6.2.0",
-	Summary:    "Ends what CLIENT PAUSE has begun",
-	Complexity: "O(N), N the connections",
+	Summary:    "Resumes clients that were paused by CLIENT PAUSE",
+	Complexity: "O(N), where N is the number of connections",
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -48,7 +48,7 @@ var clientUnpauseSpec = command.Spec{
 
 const errPauseMode reply.Error = "ERR CLIENT PAUSE mode must be WRITE or ALL"
 
-// maxPause is as good as for ever.
+// maxPause is the longest pause, which is effectively forever.
 const maxPause = 100 * 365 * 24 * time.Hour
 
 func clientPause(s *session.Session, r *session.LocalCall) {
@@ -66,7 +66,7 @@ func clientPause(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		pauseClients(s.Server, r.Args)
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its clients may go on, those of other nodes wait"))
+			r.Out.Error(errUnresponsive(unresponsive, "its clients may not be paused; clients of the other nodes are paused"))
 			return
 		}
 		r.Out.OK()
@@ -87,7 +87,7 @@ func clientUnpause(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		s.Server.UnpauseClients()
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its clients may still wait"))
+			r.Out.Error(errUnresponsive(unresponsive, "its clients may still be paused"))
 			return
 		}
 		r.Out.OK()

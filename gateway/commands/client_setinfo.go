@@ -8,13 +8,13 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// clientSetinfoRow is of Redis 7.2: client libraries send it when they connect.
+// clientSetinfoSpec describes CLIENT SETINFO, which was added in Redis 7.2. Client libraries send it when they connect.
 var clientSetinfoSpec = command.Spec{
 	Name:       "setinfo",
 	Number:     396,
 	Group:      command.GroupConnection,
 	Since:      "7.2.0",
-	Summary:    "Names the client library of this connection",
+	Summary:    "Sets the client library name or version of this connection",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.NoScript | command.Loading | command.Stale,

@@ -43,7 +43,7 @@ func TestClientListAndInfo(t *testing.T) {
 	c.expect("CLIENT LIST x", "-ERR syntax error")
 }
 
-// id2 returns the number of the connection without sending anything on it.
+// lookupID returns the client's ID by running CLIENT LIST on another connection, so that nothing is sent on this one.
 func (c *client) lookupID(by *client) string {
 	c.t.Helper()
 	for _, line := range strings.Split(by.do("CLIENT LIST"), `\n`) {
@@ -51,14 +51,14 @@ func (c *client) lookupID(by *client) string {
 			return strings.TrimPrefix(strings.Trim(strings.Fields(line)[0], `"`), "id=")
 		}
 	}
-	c.t.Fatal("not listed")
+	c.t.Fatal("client not found in CLIENT LIST")
 	return ""
 }
 
 func TestClientKill(t *testing.T) {
 	g := startNode(t)
 	c := dial(t, g)
-	for range 4 { // on both loops
+	for range 4 { // covers both event loops
 		victim := dial(t, g)
 		id := victim.id()
 		c.expect("CLIENT KILL ID "+id, ":1")
@@ -75,7 +75,7 @@ func TestClientKill(t *testing.T) {
 	c.expect("CLIENT KILL ID 0", "-ERR client-id should be greater than 0")
 	c.expect("CLIENT KILL USER nobody", "-ERR No such user 'nobody'")
 	c.expect("CLIENT KILL TYPE x", "-ERR Unknown client type 'x'")
-	c.expect("CLIENT KILL ID", "-ERR No such client") // the old form, of an address
+	c.expect("CLIENT KILL ID", "-ERR No such client") // parsed as the legacy form, with "ID" as the address
 	c.expect("CLIENT KILL ID 1 SKIPME", "-ERR syntax error")
 	me := c.id()
 	c.expect("CLIENT KILL ID "+me, ":0")
@@ -83,7 +83,7 @@ func TestClientKill(t *testing.T) {
 	if got := c.read(); got != "closed" {
 		t.Error(got)
 	}
-	for g.Server.ClientCount() > 0 { // the last is forgotten just after it is closed
+	for g.Server.ClientCount() > 0 { // the last client is removed just after its connection closes
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -91,7 +91,8 @@ func TestClientKill(t *testing.T) {
 func TestClientReply(t *testing.T) {
 	c := dial(t, startNode(t))
 	for _, line := range []string{
-		"CLIENT REPLY OFF", "SET k v", "BOGUS", "CLIENT REPLY SKIP", "DEBUG SLEEP 0.001", "EXEC", // all unanswered
+		// None of these gets a reply.
+		"CLIENT REPLY OFF", "SET k v", "BOGUS", "CLIENT REPLY SKIP", "DEBUG SLEEP 0.001", "EXEC",
 		"CLIENT REPLY ON", "GET k",
 		"CLIENT REPLY SKIP", "DEBUG SLEEP 0.001", "GET k",
 		"CLIENT REPLY SKIP", "CLIENT REPLY SKIP", "ECHO no", "ECHO yes",
@@ -110,7 +111,7 @@ func TestClientReply(t *testing.T) {
 func TestClientUnblock(t *testing.T) {
 	g := startNode(t)
 	c := dial(t, g)
-	for _, withError := range []bool{false, true, false, true} { // on both loops
+	for _, withError := range []bool{false, true, false, true} { // covers both event loops
 		blocked := dial(t, g)
 		id := blocked.id()
 		blocked.send("BLPOP nothing 0")
@@ -145,7 +146,7 @@ func TestIdleClientsAreClosed(t *testing.T) {
 	}
 	later := time.Now().Add(time.Hour).UnixMilli()
 	g.Server.ReapIdle(later)
-	idle.expect("PING", "+PONG") // timeout is 0
+	idle.expect("PING", "+PONG") // the default timeout of 0 disables reaping
 	c.expect("CONFIG SET timeout 600", "+OK")
 	g.Server.ReapIdle(time.Now().UnixMilli())
 	idle.expect("PING", "+PONG")
@@ -173,7 +174,7 @@ func TestOutputLimitClosesAClient(t *testing.T) {
 func TestClientSetinfo(t *testing.T) {
 	c := dial(t, startNode(t))
 	if line := c.do("CLIENT INFO"); strings.Contains(line, "lib-name") {
-		t.Errorf("%s names a library", line)
+		t.Errorf("CLIENT INFO shows a library before CLIENT SETINFO: %s", line)
 	}
 	c.expect("CLIENT SETINFO lib-name redis-py(x)", "+OK")
 	c.expect("CLIENT SETINFO LIB-VER 5.0", "+OK")
@@ -186,7 +187,7 @@ func TestClientSetinfo(t *testing.T) {
 	}
 }
 
-// A command with a large value is read apart from others, and waits like them.
+// CLIENT PAUSE also holds a command with a large argument, which is read by a separate code path.
 func TestPauseHoldsCommandWithLargeValue(t *testing.T) {
 	g := startNode(t)
 	c, other := dial(t, g), dial(t, g)

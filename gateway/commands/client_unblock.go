@@ -11,8 +11,8 @@ var clientUnblockSpec = command.Spec{
 	Number:     27,
 	Group:      command.GroupConnection,
 	Since:      "5.0.0",
-	Summary:    "Wakes a client that waits in a blocking command",
-	Complexity: "O(log N), N the connections",
+	Summary:    "Unblocks a client that is waiting in a blocking command",
+	Complexity: "O(log N), where N is the number of connections",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -47,7 +47,7 @@ func clientUnblock(s *session.Session, r *session.LocalCall) {
 	}
 	r.QueryNodes(s, remoteNodeOfClient(s, id), r.Args, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its client still waits, as far as is known"))
+			r.Out.Error(errUnresponsive(unresponsive, "the client may still be blocked"))
 			return
 		}
 		r.Out.Int(a.Sum() + unblock(s.Server, id, withError))
@@ -58,7 +58,7 @@ func clientUnblockForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Int(unblock(srv, parseValidatedInt(args[2]), len(args) > 3 && equalFold(args[3], "error")))
 }
 
-// unblock wakes a client of this node, and returns how many it has woken.
+// unblock unblocks a client of this node. It returns 1 if the client was blocked, and 0 otherwise.
 func unblock(srv *session.Server, id int64, withError bool) int64 {
 	for _, c := range srv.Clients() {
 		if int64(c.ID) == id && c.Unblock(withError) {

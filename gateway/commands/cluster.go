@@ -13,9 +13,8 @@ import (
 	"github.com/troupedb/troupe/shard/types/generic"
 )
 
-// clusterCommands are CLUSTER and what slot-aware clients say beside it. Any node
-// carries out any command, so there is never a MOVED: such clients only save
-// themselves the way through another node.
+// clusterCommands lists CLUSTER and the related commands that cluster-mode clients send. Any node can execute any
+// command, so Troupe never replies with MOVED. Routing by slot only saves a client the hop through another node.
 var clusterCommands = requireClusterMode([]session.Command{
 	{Spec: &askingSpec, Run: clusterOK},
 	{Spec: &readonlySpec, Run: readOnlyHandler(true)},
@@ -52,12 +51,12 @@ var clusterCommands = requireClusterMode([]session.Command{
 
 const errNoCluster reply.Error = "ERR This instance has cluster support disabled"
 
-// atClusterPorts makes plain ports refuse commands as a redis-server does that is in no
-// cluster.
+// requireClusterMode wraps the handlers so that, on a port that is not in cluster mode, they fail as they would on a
+// standalone Redis server.
 func requireClusterMode(commands []session.Command) []session.Command {
 	for i := range commands {
 		run := commands[i].Run
-		if run == nil { // a container
+		if run == nil { // a container command has no handler
 			continue
 		}
 		commands[i].Run = func(s *session.Session, r *session.LocalCall) {
@@ -71,7 +70,7 @@ func requireClusterMode(commands []session.Command) []session.Command {
 	return commands
 }
 
-// clusterPrograms are what looks into shards, wherever they are.
+// clusterPrograms lists the CLUSTER subcommands that read shards, which may be on any node.
 var clusterPrograms = []saga.Command{
 	{Spec: &countKeysSpec, Run: countKeysInSlot},
 	{Spec: &getKeysSpec, Run: getKeysInSlot},
@@ -82,7 +81,8 @@ const (
 	getKeysName   = "~getkeysinslot"
 )
 
-// ~countkeysinslot <slot> and ~getkeysinslot <slot> <count> are what CLUSTER says.
+// The internal commands ~countkeysinslot <slot> and ~getkeysinslot <slot> <count> implement the CLUSTER subcommands of
+// the same names.
 var (
 	countKeysSpec = command.Spec{
 		Name: countKeysName, Number: 267, Group: command.GroupCluster, Arity: 2, Flags: command.Internal, Route: command.RouteBroadcast,
@@ -106,39 +106,39 @@ func errUnknownNode(arg []byte) reply.Error { return reply.Error("ERR Unknown no
 
 var clusterHelpLines = []string{
 	"COUNT-FAILURE-REPORTS <node-id>",
-	"    1 if the node is held to be down, else 0.",
+	"    Returns 1 if the node is marked as down, and 0 otherwise.",
 	"COUNTKEYSINSLOT <slot>",
-	"    How many keys a slot has, whichever node has the slot.",
+	"    Returns the number of keys in a slot, on whichever node serves it.",
 	"FORGET <node-id>",
-	"    Removes a node that is down. Data that only it had is given up.",
+	"    Removes a node that is down and discards any data that only it held.",
 	"GETKEYSINSLOT <slot> <count>",
-	"    Names of keys of a slot, whichever node has the slot.",
+	"    Lists keys in a slot, on whichever node serves it.",
 	"INFO",
-	"    The state of the cluster in figures.",
+	"    Returns the cluster state and statistics.",
 	"KEYSLOT <key>",
-	"    The slot of a key.",
+	"    Returns the slot of a key.",
 	"LINKS",
-	"    The connections between this node and the others.",
+	"    Lists the connections between this node and its peers.",
 	"MYID",
-	"    The identity of this node.",
+	"    Returns the ID of this node.",
 	"NODES",
-	"    All nodes and their slots, one line each:",
+	"    Lists all nodes and their slots, one node per line:",
 	"    <id> <ip:port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
 	"REPLICAS <node-id>",
-	"    The nodes that have a copy of all that a node has. They are masters, too.",
+	"    Lists the in-sync replicas of a node. Each is also the master of its own slots.",
 	"SHARDS",
-	"    The nodes, each with its ranges of slots.",
+	"    Lists the nodes and their slot ranges.",
 	"SLOTS",
-	"    The ranges of slots, each with its node.",
+	"    Lists the slot ranges and the node that serves each.",
 	"ADDSLOTS, BUMPEPOCH, DELSLOTS, FAILOVER, MEET, REPLICATE, RESET, SETSLOT, ...",
-	"    Refused: nodes join and shards move by themselves. See TROUPE HELP and",
+	"    Not supported: nodes join and shards move automatically. See TROUPE HELP and",
 	"    `troupe cluster --help`.",
 }
 
 func clusterHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, clusterHelpLines) }
 
-// clusterOK answers what needs nothing done: any node may read and write any key
-// at any time, and the catalog is saved with each change.
+// clusterOK handles the commands that are no-ops in Troupe. Any node can read and write any key at any time, and the
+// catalog is persisted on every change.
 func clusterOK(_ *session.Session, r *session.LocalCall) { r.Out.OK() }
 
 func clusterKeyslot(_ *session.Session, r *session.LocalCall) { r.Out.Int(int64(slot.Of(r.Args[2]))) }
@@ -147,8 +147,8 @@ func clusterMyid(s *session.Session, r *session.LocalCall) {
 	r.Out.BulkString(newClusterView(s).me.ID)
 }
 
-// clusterReplicas is REPLICAS and SLAVES. NODES, SLOTS and SHARDS name no replicas: clients take a node for a master or for
-// a replica, and these are both.
+// clusterReplicas implements CLUSTER REPLICAS and CLUSTER SLAVES. NODES, SLOTS and SHARDS do not list replicas, because
+// clients assume that a node is either a master or a replica, and a Troupe node is both.
 func clusterReplicas(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
 	m := v.byID(r.Args[2])
@@ -164,7 +164,8 @@ func clusterReplicas(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// clusterFailureReports shows the catalog's verdict, the only one that counts.
+// clusterFailureReports implements CLUSTER COUNT-FAILURE-REPORTS. It reports the node's state in the catalog, which is
+// the only authority on failures.
 func clusterFailureReports(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
 	switch m := v.byID(r.Args[2]); {
@@ -189,8 +190,8 @@ func clusterForget(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// countKeysInSlot asks the slot's shard, as all programs over shards do: what
-// sagas have not committed does not count.
+// countKeysInSlot counts the keys in a slot by running a step on its shard. As with every saga program, uncommitted
+// changes are not visible to it.
 func countKeysInSlot(t *saga.Tx) {
 	keySlot, ok := num.ParseInt(t.Args[1])
 	switch {
@@ -222,7 +223,7 @@ func slotStep(t *saga.Tx, name string, keySlot uint16, args ...[]byte) []saga.St
 	return steps
 }
 
-// readOnly returns the handler of READONLY, or of READWRITE.
+// readOnlyHandler returns the handler for READONLY if on is true, and for READWRITE otherwise.
 func readOnlyHandler(on bool) func(*session.Session, *session.LocalCall) {
 	return func(s *session.Session, r *session.LocalCall) {
 		s.ReadOnly = on

@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestClusterClient: a slot-aware client finds its way by what CLUSTER says.
+// A cluster-mode client can discover the topology and route commands using the CLUSTER replies.
 func TestClusterClient(t *testing.T) {
 	g := startNode(t)
 	for _, proto := range []int{2, 3} {

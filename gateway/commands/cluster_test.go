@@ -21,7 +21,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// fakeCluster records what it is asked for.
+// fakeCluster is a session.Cluster that records the operations requested of it.
 type fakeCluster struct {
 	mu       sync.Mutex
 	calls    []string
@@ -38,7 +38,7 @@ func (f *fakeCluster) record(format string, args ...any) error {
 	return f.fail
 }
 
-// took returns what was asked since it was called last.
+// takeCalls returns the operations requested since its previous call.
 func (f *fakeCluster) takeCalls() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -46,14 +46,14 @@ func (f *fakeCluster) takeCalls() string {
 	return strings.Join(f.calls, ", ")
 }
 
-// know says how many keys nodes have.
+// setKeyCounts sets the key counts that Status reports.
 func (f *fakeCluster) setKeyCounts(keys map[topology.MemberNumber]int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.keys = keys
 }
 
-// refuse makes the cluster answer with an error.
+// setError makes subsequent operations fail with err.
 func (f *fakeCluster) setError(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -84,8 +84,8 @@ func (f *fakeCluster) Links() []session.PeerLink { return f.links }
 
 func id(n int) string { return strings.Repeat(strconv.Itoa(n), 40) }
 
-// clustered is a node whose directory has three members: itself, which serves all
-// that is asked for here, one that is up and one that is down.
+// clustered starts a node whose topology has three members: the node itself, which serves all requests in these tests,
+// a member that is up, and a member that is down.
 func clustered(t *testing.T) (*server.Gateway, *fakeCluster) {
 	g := startNode(t)
 	topo := g.Server.Env.Topology
@@ -99,7 +99,7 @@ func clustered(t *testing.T) (*server.Gateway, *fakeCluster) {
 			ClientPort: 6378 + i, GossipPort: 7945 + i, Incarnation: uint64(i), Status: topology.Status{Since: 1000},
 		})
 	}
-	d.Members[0].ClusterModePort, d.Members[1].ClusterModePort = 7001, 7002 // the third knows of no such port
+	d.Members[0].ClusterModePort, d.Members[1].ClusterModePort = 7001, 7002 // the third member has no cluster-mode port
 	d.Members[2].State = topology.Down
 	d.Assignments = []topology.Assignment{
 		{Primary: 1, Epoch: 5}, {Primary: 1, Epoch: 7}, {Primary: 2, Epoch: 6, MoveTarget: 1, MoveID: 8},
@@ -112,7 +112,7 @@ func clustered(t *testing.T) (*server.Gateway, *fakeCluster) {
 		{Peer: 3, Since: 13},
 	}}
 	g.Server.Cluster = f
-	g.Server.ClientCount() // takes the lock that sessions are opened under: they see it
+	g.Server.ClientCount() // acquires the server's mutex, which publishes the change to new sessions
 	return g, f
 }
 
@@ -152,8 +152,8 @@ func TestClusterOfThree(t *testing.T) {
 	}
 }
 
-// TestCopies: a node's replicas are those that have a copy of all that it has, and WAIT and min-replicas-to-write count
-// the least that any node has.
+// ROLE, INFO and CLUSTER REPLICAS list the node's in-sync replicas. WAIT and min-replicas-to-write use the lowest
+// replica count of any primary.
 func TestReplicaCounts(t *testing.T) {
 	g, _ := clustered(t)
 	applyChange := func(change func(d *topology.Topology)) {
@@ -180,7 +180,7 @@ func TestReplicaCounts(t *testing.T) {
 	slots.expect("CLUSTER REPLICAS "+id(1), `["2222222222222222222222222222222222222222 10.0.0.2:7002@7947 slave `+id(1)+` 0 22 7 connected"]`)
 	slots.expect("WAIT 1 0", ":1")
 	c.expect("WAIT 0 0", ":0")
-	c.expect("WAIT 1 10", ":0") // the third node has no copy
+	c.expect("WAIT 1 10", ":0") // the third node has no replica
 	c.expect("CONFIG SET min-replicas-to-write 1", "+OK")
 	key := "key"
 	for i := 0; g.Server.Env.ShardOf([]byte(key)) > 1; i++ {
@@ -201,7 +201,7 @@ func TestReplicaCounts(t *testing.T) {
 	c.expect("WAIT 1 10", ":0")
 }
 
-// marked is a verbatim string as the harness shows it.
+// verbatim returns a verbatim string in the form in which the test client displays it.
 func verbatim(proto, text string) string {
 	if proto == "3" {
 		return "txt:" + text
@@ -219,15 +219,15 @@ func TestClusterForget(t *testing.T) {
 	c := dialAt(t, g.ClusterModeAddr())
 	c.expect("CLUSTER FORGET x", "-ERR Unknown node x")
 	c.expect("CLUSTER FORGET "+id(1), "-ERR I tried hard but I can't forget myself...")
-	c.match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be forgotten only when it is down")
-	c.match("CLUSTER FORGET "+id(3), "^-ERR node node-3 had an unknown number of keys in 1 shards, which are lost for good")
+	c.match("CLUSTER FORGET "+id(2), "^-ERR node node-2 is up and can be removed only when it is down")
+	c.match("CLUSTER FORGET "+id(3), "^-ERR node node-3 had an unknown number of keys in 1 shards, which will be permanently lost")
 	f.setKeyCounts(map[topology.MemberNumber]int64{3: 0})
 	c.expect("CLUSTER FORGET "+id(3), "+OK")
 	c.expect("MULTI", "+OK")
 	c.expect("CLUSTER FORGET "+id(3), "+QUEUED")
-	c.match("EXEC", `^\[-ERR this waits for the cluster's catalog, so it cannot be part of a transaction`)
+	c.match("EXEC", "^\\[-ERR this command waits for the cluster's catalog, so it cannot run in a transaction")
 	if got := f.takeCalls(); got != "forget 3" {
-		t.Errorf("the cluster was asked: %s", got)
+		t.Errorf("unexpected cluster operations: %s", got)
 	}
 }
 
@@ -235,23 +235,23 @@ func TestTroupe(t *testing.T) {
 	g, f := clustered(t)
 	f.setKeyCounts(map[topology.MemberNumber]int64{3: 187497})
 	c := dial(t, g)
-	for _, s := range [][3]string{ // command, reply, what the cluster is asked
+	for _, s := range [][3]string{ // command, reply pattern, expected cluster operation
 		{"TROUPE REBALANCE", ":3", "rebalance"},
 		{"TROUPE DRAIN node-2", `\+OK`, "drain 2"},
 		{"TROUPE DRAIN " + id(2), `\+OK`, "drain 2"},
 		{"TROUPE DRAIN 2222", `\+OK`, "drain 2"},
 		{"TROUPE DRAIN 10.0.0.1:6379", `\+OK`, "drain 1"},
-		{"TROUPE DRAIN 222", "-ERR no node, or more than one, is called '222': there are node-1, node-2, node-3", ""},
-		{"TROUPE DRAIN node-3", "-ERR node node-3 is down and cannot hand anything over", ""},
-		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or say TROUPE REMOVE node-3 YES", ""},
+		{"TROUPE DRAIN 222", "-ERR unknown or ambiguous node '222': the known nodes are node-1, node-2, node-3", ""},
+		{"TROUPE DRAIN node-3", "-ERR node node-3 is down and cannot be drained", ""},
+		{"TROUPE REMOVE node-3", "-ERR node node-3 had 187497 keys in 1 shards, .* or run TROUPE REMOVE node-3 YES", ""},
 		{"TROUPE REMOVE node-3 NO", "-ERR syntax error", ""},
 		{"TROUPE REMOVE node-3 yes", `\+OK`, "forget 3"},
-		{"TROUPE REMOVE node-1", "-ERR node node-1 is up and can be forgotten only when it is down", ""},
+		{"TROUPE REMOVE node-1", "-ERR node node-1 is up and can be removed only when it is down", ""},
 		{"TROUPE MOVE 0 node-2", `\+OK`, "move 0 to 2"},
 		{"TROUPE MOVE 0 node-1", `\+OK`, ""},
-		{"TROUPE MOVE 2 node-2", `\+OK`, "move 2 to 2"}, // calls the move under way off
-		{"TROUPE MOVE 0 node-3", "-ERR node node-3 is down and takes no shards", ""},
-		{"TROUPE MOVE 3 node-1", "-ERR shard 3 is on a node that is down", ""},
+		{"TROUPE MOVE 2 node-2", `\+OK`, "move 2 to 2"}, // cancels the move in progress
+		{"TROUPE MOVE 0 node-3", "-ERR node node-3 is down and cannot accept shards", ""},
+		{"TROUPE MOVE 3 node-1", "-ERR shard 3 cannot be moved because its node is down", ""},
 		{"TROUPE MOVE 4 node-1", "-ERR no such shard", ""},
 		{"TROUPE MOVE x node-1", "-ERR no such shard", ""},
 		{"TROUPE MOVE 1", `-ERR wrong number of arguments for 'troupe\|move' command`, ""},
@@ -259,20 +259,20 @@ func TestTroupe(t *testing.T) {
 	} {
 		c.match(s[0], "^"+s[1])
 		if got := f.takeCalls(); got != s[2] {
-			t.Errorf("%s asked the cluster: %q, want %q", s[0], got, s[2])
+			t.Errorf("%s: got cluster operations %q, want %q", s[0], got, s[2])
 		}
 	}
 	f.setError(errors.New("no leader\r\nyet"))
 	c.expect("TROUPE REBALANCE", "-ERR no leader  yet")
 	f.setError(fmt.Errorf("propose: %w", context.DeadlineExceeded))
-	c.match("TROUPE REBALANCE", "^-TRYAGAIN the cluster's catalog has not answered in time")
+	c.match("TROUPE REBALANCE", "^-TRYAGAIN the cluster's catalog did not respond in time")
 	f.setError(nil)
 	c.expect("PING", "+PONG")
 	c.expect("MULTI", "+OK")
 	c.match("TROUPE STATUS", "^-ERR Command not allowed inside a transaction")
 }
 
-// statusOf reads the JSON that TROUPE STATUS answers.
+// statusOf runs TROUPE STATUS and decodes its JSON reply.
 func statusOf(t *testing.T, c *client) (st session.ClusterStatus) {
 	t.Helper()
 	text, err := strconv.Unquote(c.do("TROUPE STATUS"))
@@ -302,8 +302,7 @@ func TestTroupeStatus(t *testing.T) {
 	}
 }
 
-// TestClusterOfOne: a node on its own is a cluster of one, which it calls by the
-// address that its client has come to.
+// An isolated node presents itself as a cluster of one, at the address that the client connected to.
 func TestClusterOfOne(t *testing.T) {
 	g := startNode(t)
 	c := dialAt(t, g.ClusterModeAddr())
@@ -316,8 +315,8 @@ func TestClusterOfOne(t *testing.T) {
 	for _, s := range []string{"READONLY", "READWRITE", "ASKING", "CLUSTER SAVECONFIG"} {
 		c.expect(s, "+OK")
 	}
-	c.match("TROUPE REBALANCE", "^-ERR this node is on its own")
-	c.match("TROUPE DRAIN "+run, "^-ERR this node is on its own")
+	c.match("TROUPE REBALANCE", "^-ERR this node is isolated")
+	c.match("TROUPE DRAIN "+run, "^-ERR this node is isolated")
 	c.do("SET a 1")
 	c.do("SELECT 3")
 	c.do("SET b 1")
@@ -370,7 +369,7 @@ func TestUnsupportedClusterSubcommands(t *testing.T) {
 	c.expect("CLUSTER NODES x", "-ERR wrong number of arguments for 'cluster|nodes' command")
 }
 
-// TestClusterRows holds what COMMAND says of these commands to redis-server's.
+// The COMMAND output for the cluster commands matches the output recorded from Redis.
 func TestClusterSpecsMatchRedis(t *testing.T) {
 	var specs []*command.Spec
 	subs := 0
@@ -388,12 +387,12 @@ func TestClusterSpecsMatchRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(specs) != 4 {
-		t.Errorf("%d rows", len(specs))
+		t.Errorf("got %d specs, want 4", len(specs))
 	}
 	commandtest.CompareRecorded(t, table, nil)
 	for _, want := range commandtest.Specs(t) {
 		if want.Name == "cluster" && len(want.Subs) != subs {
-			t.Errorf("%d subcommands of CLUSTER, redis-server has %d", subs, len(want.Subs))
+			t.Errorf("CLUSTER has %d subcommands, but Redis has %d", subs, len(want.Subs))
 		}
 	}
 }

@@ -6,31 +6,28 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// What a Redis Cluster's operator does by hand and a Troupe's need not: the
-// answers say what to do instead.
+// These errors reject the manual Redis Cluster operations that Troupe does not need. Each tells the operator what to do
+// instead.
 const (
-	errSlotsFixed reply.Error = "ERR shards have their slots for good, and move between nodes by themselves: " +
-		"say `troupe cluster move SHARD NODE` or `troupe cluster rebalance`"
-	errEpochs     reply.Error = "ERR epochs are counted by the cluster's catalog and cannot be set: see `troupe cluster status`"
-	errNoFailover reply.Error = "ERR all nodes are masters, and one that is stopped hands its shards over by itself: " +
-		"`troupe cluster drain NODE` moves them away for good"
-	errNoReplication reply.Error = "ERR a node cannot be made a replica: shards are spread over all nodes, see `troupe cluster status`"
-	errNoReset       reply.Error = "ERR a node cannot be reset while it runs: say `troupe cluster drain NODE`, stop it, " +
-		"say `troupe cluster remove NODE`, and start it with an empty --dir"
+	errSlotsFixed    reply.Error = "ERR slots are permanently assigned to shards, which move between nodes automatically: use `troupe cluster move SHARD NODE` or `troupe cluster rebalance`"
+	errEpochs        reply.Error = "ERR epochs are managed by the cluster's catalog and cannot be set: see `troupe cluster status`"
+	errNoFailover    reply.Error = "ERR all nodes are masters, and a node hands off its shards automatically when it is stopped: use `troupe cluster drain NODE` to move them permanently"
+	errNoReplication reply.Error = "ERR a node cannot be made a replica, because shards are spread over all nodes: see `troupe cluster status`"
+	errNoReset       reply.Error = "ERR a running node cannot be reset: run `troupe cluster drain NODE`, stop the node, run `troupe cluster remove NODE`, and restart it with an empty --dir"
 )
 
 func rejectWith(reason reply.Error) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) { r.Out.Error(s.Server.Suggest(reason)) }
 }
 
-// refuseMeet answers CLUSTER MEET with the command that adds a node to this cluster.
+// clusterMeet rejects CLUSTER MEET with an error that contains the command line for adding a node to this cluster.
 func clusterMeet(s *session.Session, r *session.LocalCall) {
 	c, ok := s.Server.Cluster.(session.Joinable)
 	if !ok || c.JoinCommand() == "" {
 		r.Out.Error("ERR this node is isolated, so no other node can join it: see --isolated in `troupe node --help`")
 		return
 	}
-	r.Out.Error(reply.Error("ERR a node joins when it is started: start it with `" + c.JoinCommand() + "`"))
+	r.Out.Error(reply.Error("ERR nodes join the cluster at startup: start the new node with `" + c.JoinCommand() + "`"))
 }
 
 var clusterAddslotsSpec = command.Spec{
@@ -38,7 +35,7 @@ var clusterAddslotsSpec = command.Spec{
 	Number:     29,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: shards have their slots for good",
+	Summary:    "Not supported: slots are permanently assigned to shards",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -53,7 +50,7 @@ var clusterAddslotsrangeSpec = command.Spec{
 	Number:     30,
 	Group:      command.GroupCluster,
 	Since:      "7.0.0",
-	Summary:    "Refused: shards have their slots for good",
+	Summary:    "Not supported: slots are permanently assigned to shards",
 	Complexity: "O(1)",
 	Arity:      -4,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -71,7 +68,7 @@ var clusterBumpepochSpec = command.Spec{
 	Number:     31,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: epochs are counted by the catalog",
+	Summary:    "Not supported: epochs are managed by the catalog",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -84,7 +81,7 @@ var clusterDelslotsSpec = command.Spec{
 	Number:     34,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: shards have their slots for good",
+	Summary:    "Not supported: slots are permanently assigned to shards",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -99,7 +96,7 @@ var clusterDelslotsrangeSpec = command.Spec{
 	Number:     35,
 	Group:      command.GroupCluster,
 	Since:      "7.0.0",
-	Summary:    "Refused: shards have their slots for good",
+	Summary:    "Not supported: slots are permanently assigned to shards",
 	Complexity: "O(1)",
 	Arity:      -4,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -117,7 +114,7 @@ var clusterFailoverSpec = command.Spec{
 	Number:     36,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: all nodes are masters",
+	Summary:    "Not supported: all nodes are masters",
 	Complexity: "O(1)",
 	Arity:      -2,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -135,7 +132,7 @@ var clusterFlushslotsSpec = command.Spec{
 	Number:     37,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: shards have their slots for good",
+	Summary:    "Not supported: slots are permanently assigned to shards",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -147,7 +144,7 @@ var clusterMeetSpec = command.Spec{
 	Number:     44,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: a node joins when it is started",
+	Summary:    "Not supported: nodes join the cluster at startup",
 	Complexity: "O(1)",
 	Arity:      -4,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -158,7 +155,7 @@ var clusterMeetSpec = command.Spec{
 		{Name: "cluster_bus_port", Type: command.ArgInteger, Since: "4.0.0", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Takes the port of the cluster's bus."},
+		{Since: "4.0.0", What: "Takes the cluster bus port."},
 	},
 }
 
@@ -167,7 +164,7 @@ var clusterReplicateSpec = command.Spec{
 	Number:     48,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: there are no replicas",
+	Summary:    "Not supported: replicas are assigned automatically",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -182,7 +179,7 @@ var clusterResetSpec = command.Spec{
 	Number:     49,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: a node starts afresh with an empty folder",
+	Summary:    "Not supported: restart the node with an empty data directory instead",
 	Complexity: "O(1)",
 	Arity:      -2,
 	Flags:      command.Admin | command.NoScript | command.Stale,
@@ -200,7 +197,7 @@ var clusterSetConfigEpochSpec = command.Spec{
 	Number:     51,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: epochs are counted by the catalog",
+	Summary:    "Not supported: epochs are managed by the catalog",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -215,7 +212,7 @@ var clusterSetslotSpec = command.Spec{
 	Number:     52,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Refused: slots move with their shard",
+	Summary:    "Not supported: slots move with their shard",
 	Complexity: "O(1)",
 	Arity:      -4,
 	Flags:      command.Admin | command.Stale | command.NoAsyncLoading,
@@ -236,7 +233,7 @@ var askingSpec = command.Spec{
 	Number:     2,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Nothing, as any node carries out any command",
+	Summary:    "Has no effect, because any node can execute any command",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.Fast,
@@ -249,7 +246,7 @@ var readonlySpec = command.Spec{
 	Number:     168,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Lets copies on this node answer the reads of this connection",
+	Summary:    "Allows replicas on this node to serve this connection's reads",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.Loading | command.Stale | command.Fast,
@@ -262,7 +259,7 @@ var readwriteSpec = command.Spec{
 	Number:     169,
 	Group:      command.GroupCluster,
 	Since:      "3.0.0",
-	Summary:    "Ends what READONLY has begun",
+	Summary:    "Turns off READONLY for this connection",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.Loading | command.Stale | command.Fast,

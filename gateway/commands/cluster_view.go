@@ -14,16 +14,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// view is the directory as a client of this node is to see it.
+// clusterView is the topology as it is presented to a client of this node.
 type clusterView struct {
 	topo    *topology.Topology
 	members []topology.Member
-	me      *topology.Member // this node, in members if it is one
+	me      *topology.Member // this node; points into members if the node is a member
 	links   []session.PeerLink
 }
 
-// viewOf fills in what a node on its own does not say of itself in its directory:
-// the client knows it by the address that it has come to.
+// newClusterView returns the view for a session. An isolated node's topology lacks the node's own ID and address, so
+// they are filled in here. The address is the one that the client connected to.
 func newClusterView(s *session.Session) clusterView {
 	v := clusterView{topo: s.Server.Env.Topology.Load()}
 	v.members = slices.Clone(v.topo.Members)
@@ -46,12 +46,12 @@ func newClusterView(s *session.Session) clusterView {
 	return v
 }
 
-// member returns the member with this number, nil if there is none.
+// member returns the member with this number, or nil if there is none.
 func (v *clusterView) member(n topology.MemberNumber) *topology.Member {
 	return v.findMember(func(m *topology.Member) bool { return m.Number == n })
 }
 
-// byID finds a member as CLUSTER names it, nil if there is none.
+// byID returns the member with this node ID, or nil if there is none.
 func (v *clusterView) byID(id []byte) *topology.Member {
 	return v.findMember(func(m *topology.Member) bool { return m.ID == string(id) })
 }
@@ -65,10 +65,10 @@ func (v *clusterView) findMember(match func(*topology.Member) bool) *topology.Me
 	return nil
 }
 
-// find finds a member as people name it: by name, identity, the beginning of one,
-// or address. It is nil for what names none, or several.
+// resolve finds a member by name, ID, ID prefix or address. It returns nil if there is no match or the match is
+// ambiguous.
 func (v *clusterView) resolve(arg []byte) *topology.Member {
-	const shortest = 4 // digits of an identity
+	const shortest = 4 // minimum length of an ID prefix
 	w := string(arg)
 	var found []*topology.Member
 	for i := range v.members {
@@ -88,7 +88,7 @@ func (v *clusterView) resolve(arg []byte) *topology.Member {
 
 func clientAddress(m *topology.Member) string { return fmt.Sprintf("%s:%d", m.Host, m.ClientPort) }
 
-// called is what people call a member.
+// displayName returns the name by which messages refer to a member.
 func displayName(m *topology.Member) string {
 	switch {
 	case m.Name != "":
@@ -99,13 +99,13 @@ func displayName(m *topology.Member) string {
 	return m.ID
 }
 
-// span is a range of slots with one owner.
+// slotRange is a contiguous range of slots with the same primary.
 type slotRange struct {
 	first, last int
 	primary     topology.MemberNumber
 }
 
-// spans are all ranges, as long as can be, in the order of slots.
+// slotRanges returns the maximal slot ranges in slot order.
 func (v *clusterView) slotRanges() (list []slotRange) {
 	for i, p := range v.topo.Assignments {
 		first, count := topology.SlotRange(i, len(v.topo.Assignments))
@@ -118,8 +118,8 @@ func (v *clusterView) slotRanges() (list []slotRange) {
 	return list
 }
 
-// epoch is what Redis calls the configuration epoch of a node: it grows when the
-// node is given a shard.
+// epoch returns the equivalent of a Redis node's configuration epoch. It is the highest epoch among the node's shards,
+// so it advances as the node is assigned shards.
 func (v *clusterView) epoch(n topology.MemberNumber) (newest uint64) {
 	for _, p := range v.topo.Assignments {
 		if p.Primary == n {
@@ -129,8 +129,8 @@ func (v *clusterView) epoch(n topology.MemberNumber) (newest uint64) {
 	return newest
 }
 
-// linked tells whether this node is connected with the member, and when it heard
-// of it last, Unix milliseconds.
+// linkState reports whether this node is connected to the member, and when it last received data from it, in Unix
+// milliseconds.
 func (v *clusterView) linkState(m *topology.Member) (up bool, lastSeen int64) {
 	for _, l := range v.links {
 		if l.Peer == m.Number {
@@ -140,8 +140,8 @@ func (v *clusterView) linkState(m *topology.Member) (up bool, lastSeen int64) {
 	return up, lastSeen
 }
 
-// clusterInfo says what a client meets here: a node that has lost touch with most of the
-// cluster serves nothing, and what a node has that does not answer is not served either.
+// clusterInfo implements CLUSTER INFO from the perspective of this node's clients. The state is "fail" if this node has
+// lost quorum, because it then serves nothing, or if the primary of any slot is down or unreachable.
 func clusterInfo(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
 	assigned, failed, suspected, size := 0, 0, 0, map[topology.MemberNumber]bool{}
@@ -179,13 +179,14 @@ func clusterInfo(s *session.Session, r *session.LocalCall) {
 		state, assigned, assigned-failed-suspected, suspected, failed, len(v.members), len(size), v.topo.Epoch, v.epoch(v.topo.Self)))
 }
 
-// unreachable tells whether another member does not answer, whatever the catalog says.
+// unreachable reports whether this node suspects another member of having failed, regardless of the member's state in
+// the catalog.
 func unreachable(srv *session.Server, m *topology.Member) bool {
 	return srv.PeerNet != nil && m.Number != srv.Env.Topology.Load().Self && srv.PeerNet.Suspected(m.Number)
 }
 
-// clusterNodes shows a shard that moves at the node that serves it: there is
-// nothing that clients have to do differently meanwhile.
+// clusterNodes implements CLUSTER NODES. A shard that is being moved is listed under the node that currently serves it,
+// because a move does not require clients to behave differently.
 func clusterNodes(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
 	ranges := v.slotRanges()
@@ -224,8 +225,8 @@ func clusterNodes(s *session.Session, r *session.LocalCall) {
 	r.Out.Verbatim("txt", out)
 }
 
-// clusterSlots shows the slots of a node that is down with that node, as Redis
-// does: CLUSTER SHARDS and NODES say that it is down.
+// clusterSlots implements CLUSTER SLOTS. As in Redis, the slots of a node that is down are still listed under that
+// node. CLUSTER SHARDS and CLUSTER NODES report the failure.
 func clusterSlots(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
 	ranges := slices.DeleteFunc(v.slotRanges(), func(sp slotRange) bool { return v.member(sp.primary) == nil })
@@ -239,8 +240,8 @@ func clusterSlots(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// clusterShards shows what Redis calls shards: a node with its replicas and all
-// its slots.
+// clusterShards implements CLUSTER SHARDS. In Redis a "shard" is a master with its replicas and all its slots, so the
+// reply has one entry per node.
 func clusterShards(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
 	ranges := v.slotRanges()

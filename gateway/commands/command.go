@@ -10,8 +10,8 @@ var commandSpec = command.Spec{
 	Number:     56,
 	Group:      command.GroupServer,
 	Since:      "2.8.13",
-	Summary:    "What commands there are",
-	Complexity: "O(N), N the commands",
+	Summary:    "Returns details of all commands",
+	Complexity: "O(N), where N is the number of commands",
 	Arity:      -1,
 	Flags:      command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -33,7 +33,7 @@ var commandCountSpec = command.Spec{
 	Number:     57,
 	Group:      command.GroupServer,
 	Since:      "2.8.13",
-	Summary:    "The number of commands",
+	Summary:    "Returns the number of commands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -46,8 +46,8 @@ var commandDocsSpec = command.Spec{
 	Number:     58,
 	Group:      command.GroupServer,
 	Since:      "7.0.0",
-	Summary:    "What commands do and which arguments they take",
-	Complexity: "O(N), N the commands asked for",
+	Summary:    "Returns the documentation and arguments of commands",
+	Complexity: "O(N), where N is the number of commands requested",
 	Arity:      -2,
 	Flags:      command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -63,8 +63,8 @@ var commandGetkeysSpec = command.Spec{
 	Number:     59,
 	Group:      command.GroupServer,
 	Since:      "2.8.13",
-	Summary:    "The keys among a command's arguments",
-	Complexity: "O(N), N the arguments",
+	Summary:    "Returns the keys among a command's arguments",
+	Complexity: "O(N), where N is the number of arguments",
 	Arity:      -4,
 	Flags:      command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -76,8 +76,8 @@ var commandGetkeysandflagsSpec = command.Spec{
 	Number:     60,
 	Group:      command.GroupServer,
 	Since:      "7.0.0",
-	Summary:    "The keys among a command's arguments, and what becomes of each",
-	Complexity: "O(N), N the arguments",
+	Summary:    "Returns the keys among a command's arguments, with their access flags",
+	Complexity: "O(N), where N is the number of arguments",
 	Arity:      -4,
 	Flags:      command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -89,7 +89,7 @@ var commandHelpSpec = command.Spec{
 	Number:     61,
 	Group:      command.GroupServer,
 	Since:      "5.0.0",
-	Summary:    "What COMMAND can do",
+	Summary:    "Describes the COMMAND subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -102,8 +102,8 @@ var commandInfoSpec = command.Spec{
 	Number:     62,
 	Group:      command.GroupServer,
 	Since:      "2.8.13",
-	Summary:    "Arity, flags, keys and categories of commands",
-	Complexity: "O(N), N the commands asked for",
+	Summary:    "Returns the arity, flags, key positions and categories of commands",
+	Complexity: "O(N), where N is the number of commands requested",
 	Arity:      -2,
 	Flags:      command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -113,7 +113,7 @@ var commandInfoSpec = command.Spec{
 		{Name: "command-name", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Without names it tells about all commands."},
+		{Since: "7.0.0", What: "Returns all commands if no name is given."},
 	},
 }
 
@@ -122,8 +122,8 @@ var commandListSpec = command.Spec{
 	Number:     63,
 	Group:      command.GroupServer,
 	Since:      "7.0.0",
-	Summary:    "The names of the commands, perhaps filtered",
-	Complexity: "O(N), N the commands",
+	Summary:    "Lists command names, with an optional filter",
+	Complexity: "O(N), where N is the number of commands",
 	Arity:      -2,
 	Flags:      command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -156,7 +156,7 @@ func commandHelp(_ *session.Session, r *session.LocalCall) {
 	command.WriteCommandHelp(r.Out, r.Args[0])
 }
 
-// commandInfo is COMMAND INFO, and COMMAND alone.
+// commandInfo implements COMMAND INFO, and COMMAND without arguments.
 func commandInfo(s *session.Session, r *session.LocalCall) {
 	s.Server.Table.WriteInfo(r.Out, r.Args[min(2, len(r.Args)):])
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/generic"
 )
 
-// Commands are the commands of this package.
+// Commands lists the local commands that this package implements.
 var Commands = slices.Concat(aclCommands, clusterCommands, functionCommands, hotkeysCommands, troupeCommands, laterCommands, []session.Command{
 	{Spec: &authSpec, Run: auth},
 	{Spec: &bgrewriteaofSpec, Run: bgrewriteaof},
@@ -95,8 +95,8 @@ var Commands = slices.Concat(aclCommands, clusterCommands, functionCommands, hot
 	{Spec: &waitAOFSpec, Run: waitAOF},
 })
 
-// Programs are the commands of this package that look into shards. They need a
-// session as the Local of their call.
+// Programs lists this package's saga programs, which access shards. The Local field of their call must be a
+// *session.Session.
 var Programs = slices.Concat(clusterPrograms, troupePrograms, laterPrograms, []saga.Command{
 	{Spec: &infoAllSpec, Run: infoProgram},
 	{Spec: &infoNodeSpec, Run: infoProgram},
@@ -106,7 +106,7 @@ var Programs = slices.Concat(clusterPrograms, troupePrograms, laterPrograms, []s
 	{Spec: &debugObjectSpec, Run: debugObject, Dynamic: true},
 })
 
-// is tells whether argument i is the word, which is given in lower case.
+// argIs reports whether argument i equals lower, ignoring ASCII case. lower must be in lower case.
 func argIs(r *session.LocalCall, i int, lower string) bool { return equalFold(r.Args[i], lower) }
 
 func equalFold(arg []byte, lower string) bool {
@@ -124,7 +124,7 @@ func equalFold(arg []byte, lower string) bool {
 	return true
 }
 
-// integer parses argument i, or writes the error.
+// intArg parses argument i as an integer. On failure it writes parseErr and returns false.
 func intArg(r *session.LocalCall, i int, parseErr reply.Error) (int64, bool) {
 	n, ok := num.ParseInt(r.Args[i])
 	if !ok {
@@ -133,16 +133,16 @@ func intArg(r *session.LocalCall, i int, parseErr reply.Error) (int64, bool) {
 	return n, ok
 }
 
-// maxEcho is how much of a wrong word Redis repeats in an error.
+// maxEchoedArgBytes is how much of an invalid argument Redis quotes in an error.
 const maxEchoedArgBytes = 128
 
-// badSubcommand answers arguments that a container knows nothing to do with.
+// errBadSubcommand returns the error for an unknown subcommand, or for a subcommand with the wrong number of arguments.
 func errBadSubcommand(container string, arg []byte) reply.Error {
 	return reply.Error("ERR unknown subcommand or wrong number of arguments for '" +
 		oneLine(arg[:min(len(arg), maxEchoedArgBytes)]) + "'. Try " + container + " HELP.")
 }
 
-// oneLine keeps a client's bytes from ending an error line early.
+// oneLine replaces CR and LF with spaces so that client input cannot terminate an error line early.
 func oneLine(arg []byte) string {
 	out := append([]byte(nil), arg...)
 	for i, b := range out {
@@ -153,5 +153,5 @@ func oneLine(arg []byte) string {
 	return string(out)
 }
 
-// help answers HELP with a container's own lines.
+// writeHelp writes the reply to the HELP subcommand of a container command.
 func writeHelp(r *session.LocalCall, lines []string) { command.WriteHelp(r.Out, r.Args[0], lines) }

@@ -32,8 +32,8 @@ var configGetSpec = command.Spec{
 	Number:     65,
 	Group:      command.GroupServer,
 	Since:      "2.0.0",
-	Summary:    "The settings whose names match patterns",
-	Complexity: "O(N), N the patterns given",
+	Summary:    "Returns the settings whose names match the given patterns",
+	Complexity: "O(N), where N is the number of patterns given",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
@@ -43,7 +43,7 @@ var configGetSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes several patterns."},
+		{Since: "7.0.0", What: "Takes multiple patterns."},
 	},
 }
 
@@ -52,7 +52,7 @@ var configHelpSpec = command.Spec{
 	Number:     66,
 	Group:      command.GroupServer,
 	Since:      "5.0.0",
-	Summary:    "What CONFIG can do",
+	Summary:    "Describes the CONFIG subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -64,7 +64,7 @@ var configResetstatSpec = command.Spec{
 	Number:     67,
 	Group:      command.GroupServer,
 	Since:      "2.0.0",
-	Summary:    "Sets the counters of INFO to zero",
+	Summary:    "Resets the counters reported by INFO",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
@@ -88,8 +88,8 @@ var configSetSpec = command.Spec{
 	Number:     69,
 	Group:      command.GroupServer,
 	Since:      "2.0.0",
-	Summary:    "Changes settings, all or none",
-	Complexity: "O(N), N the settings given",
+	Summary:    "Changes one or more settings atomically",
+	Complexity: "O(N), where N is the number of settings given",
 	Arity:      -4,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
@@ -101,7 +101,7 @@ var configSetSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes several settings."},
+		{Since: "7.0.0", What: "Takes multiple settings."},
 	},
 }
 
@@ -109,22 +109,23 @@ const errNoConfigFile reply.Error = "ERR The server is running without a config 
 
 var configHelpLines = []string{
 	"GET <pattern> [<pattern> ...]",
-	"    The settings whose names match one of the glob-like patterns, and their values.",
+	"    Returns the names and values of the settings that match any of the glob patterns.",
 	"SET <directive> <value> [<directive> <value> ...]",
-	"    Changes settings, all or none. Most hold for the whole cluster; addresses, threads",
-	"    and the log's level are the node's.",
+	"    Changes settings atomically. Most apply to the whole cluster; addresses, threads",
+	"    and the log level apply only to this node.",
 	"RESETSTAT",
-	"    Sets the counters of INFO to zero.",
+	"    Resets the counters reported by INFO.",
 	"REWRITE",
-	"    Writes the settings that have changed since the start to this node's configuration file.",
+	"    Writes the settings that have changed since startup to this node's configuration file.",
 }
 
-// maxConfigPatterns is how many arguments of CONFIG GET may have wildcards, because each is matched against every setting.
+// maxConfigPatterns limits the number of wildcard arguments to CONFIG GET, because each is matched against every
+// setting.
 const maxConfigPatterns = 256
 
 const errManyConfigPatterns reply.Error = "ERR too many patterns: CONFIG GET takes at most 256"
 
-// configPatternRefusal returns why CONFIG GET may not match these arguments, or "" if it may.
+// checkConfigPatterns returns an error if the CONFIG GET patterns are too numerous or too complex, and "" otherwise.
 func checkConfigPatterns(args [][]byte) reply.Error {
 	patterns := 0
 	for _, arg := range args {

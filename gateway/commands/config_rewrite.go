@@ -12,7 +12,8 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// configRewrite writes this node's file. Only in a transaction does its event loop wait for the disk.
+// configRewrite implements CONFIG REWRITE for this node's file. It blocks the event loop on disk I/O only when it runs
+// inside a transaction.
 func configRewrite(s *session.Session, r *session.LocalCall) {
 	path := s.Server.Config.Value(config.ConfigFile)
 	rewrite := func() error {
@@ -44,12 +45,12 @@ func rewriteFile(srv *session.Server, path string, changes []conf.Change) error 
 	if err != nil {
 		return err
 	}
-	// A secret that has a file of its own stays out of this one.
+	// Secrets that were read from separate files are not written to the configuration file.
 	secrets := strings.Fields(srv.Config.Value(config.SecretsInFiles))
 	changes = slices.DeleteFunc(changes, func(c conf.Change) bool { return slices.Contains(secrets, c.Name) })
 	if users, draft := DraftUsers(srv); users.Epoch > 0 && srv.Config.Value("aclfile") == "" {
 		if err := draft.Load(path, users.File()); err != nil {
-			return fmt.Errorf("its users could not be read again: %w", err)
+			return fmt.Errorf("the saved users would not be loadable: %w", err)
 		}
 		c := conf.Change{Name: "user"}
 		for _, u := range users.All() {

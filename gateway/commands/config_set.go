@@ -9,10 +9,10 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// configSet gives the catalog what holds for the cluster, and answers when the nodes
-// that can be asked obey it.
+// configSet implements CONFIG SET. It commits cluster-wide settings to the catalog and replies once all reachable nodes
+// have applied them.
 func configSet(s *session.Session, r *session.LocalCall) {
-	if reason := s.Server.Loading(); reason != "" { // the catalog is not there yet
+	if reason := s.Server.Loading(); reason != "" { // the catalog is not available yet
 		r.Out.Error(reason)
 		return
 	}
@@ -37,13 +37,13 @@ func configSet(s *session.Session, r *session.LocalCall) {
 			return
 		}
 		applied := func(a session.PeerReplies) bool {
-			// A node that does not answer is waited for until its lease has run out, as for users and functions.
+			// As with users and functions, wait for an unresponsive node until its lease has expired.
 			all := configApplied(s.Server, clusterWide) && s.Server.Unresponsive(a) == ""
 			a.Each(func(_ topology.MemberNumber, v reply.Value) { all = all && v.Int == 1 })
 			return all
 		}
 		r.QueryUntil(s, toByteSlices(clusterWide), applied, func(r *session.LocalCall, _ session.PeerReplies) {
-			_, local, err := s.Server.Config.Split(r.Args[2:]) // words of the first call are gone
+			_, local, err := s.Server.Config.Split(r.Args[2:]) // the original arguments are no longer valid
 			if err != "" {
 				r.Out.Error(err)
 				return
@@ -53,7 +53,7 @@ func configSet(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// setHere sets what is this node's.
+// setLocalConfig applies settings to this node only and writes the reply.
 func setLocalConfig(s *session.Session, r *session.LocalCall, pairs [][]byte) {
 	if err := s.Server.Config.Set(pairs); err != "" {
 		r.Out.Error(err)
@@ -63,8 +63,8 @@ func setLocalConfig(s *session.Session, r *session.LocalCall, pairs [][]byte) {
 	r.Out.OK()
 }
 
-// configSetHere tells whether the node obeys settings yet: it is the catalog that
-// gives them to it.
+// configSetForPeer replies with 1 if this node has applied the given settings, and 0 otherwise. The settings themselves
+// are distributed through the catalog.
 func configSetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	if configApplied(srv, toStrings(args)) {
 		w.Int(1)
@@ -92,13 +92,13 @@ func toByteSlices(values []string) [][]byte {
 	return out
 }
 
-// configResetstat clears the counters of all nodes.
+// configResetstat implements CONFIG RESETSTAT. It resets the counters on all nodes.
 func configResetstat(s *session.Session, r *session.LocalCall) {
 	s.FlushStats()
-	resetLocalStats(s.Server) // before this call is counted, which stays as in Redis
+	resetLocalStats(s.Server) // as in Redis, this call is counted after the reset
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its counters go on"))
+			r.Out.Error(errUnresponsive(unresponsive, "its counters may not have been reset"))
 			return
 		}
 		r.Out.OK()

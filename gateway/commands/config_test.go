@@ -86,7 +86,7 @@ func TestDebugSleepDoesNotBlockOtherClients(t *testing.T) {
 	c.expect("PING", "+PONG")
 }
 
-// The digests are redis-server 7.0.15's of the same values.
+// The expected digests were produced by Redis 7.0.15 for the same values.
 func TestDebugDigestMatchesRedis(t *testing.T) {
 	c := dial(t, startNode(t))
 	for _, line := range []string{
@@ -116,7 +116,7 @@ func TestDebugObjectAndOthers(t *testing.T) {
 	c.expect("INCR k", ":2")
 	before, _, _ = strings.Cut(before, " lru:")
 	if after, _, _ := strings.Cut(c.do("DEBUG OBJECT k"), " lru:"); after != before {
-		t.Errorf("INCR moved the value: %s, before %s", after, before)
+		t.Errorf("INCR changed the value's address: got %s, was %s", after, before)
 	}
 	c.expect("DEBUG PROTOCOL bignum", `"1234567999999999999999999999999999999"`)
 	c.expect("DEBUG PROTOCOL array", "[:0 :1 :2]")
@@ -131,17 +131,17 @@ func TestActiveExpiryCanBeSuspended(t *testing.T) {
 	c := dial(t, g)
 	c.expect("DEBUG SET-ACTIVE-EXPIRE 0", "+OK")
 	for _, h := range g.Node.Env.Shards {
-		for !h.Mailbox.TryLock() { // it is busy, perhaps with what it was told
+		for !h.Mailbox.TryLock() { // the shard is busy, possibly with the DEBUG message
 			runtime.Gosched()
 		}
 		off := h.Engine.KS.ActiveExpiryOff
 		h.Mailbox.Unlock()
 		if !off {
-			t.Errorf("shard %d still expires", h.Index)
+			t.Errorf("active expiry is still enabled on shard %d", h.Index)
 		}
 	}
 	c.expect("DEBUG SET-ACTIVE-EXPIRE 1", "+OK")
 	c.expect("SET k v PX 1", "+OK")
-	for c.do("DBSIZE") != ":0" { // until it is gone by itself
+	for c.do("DBSIZE") != ":0" { // wait for active expiry to remove the key
 	}
 }

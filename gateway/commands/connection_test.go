@@ -67,7 +67,7 @@ func TestAuth(t *testing.T) {
 	c.expect("AUTH default anything", "+OK")
 }
 
-// What comes in one piece with AUTH is parsed with the limits of those who are in.
+// A command that arrives in the same read as AUTH is parsed with the limits for authenticated clients.
 func TestAuthLiftsParserLimitsImmediately(t *testing.T) {
 	c := dial(t, startNode(t, func(c *server.Config) { c.RequirePass = "secret" }))
 	big := strings.Repeat("x", 20000)
@@ -117,10 +117,10 @@ func TestShutdown(t *testing.T) {
 	c.expect("SHUTDOWN SAVE NOSAVE", "-ERR syntax error")
 	select {
 	case <-g.Done():
-		t.Fatal("asked to end by a refused command")
+		t.Fatal("a rejected SHUTDOWN stopped the node")
 	default:
 	}
-	c.send("SHUTDOWN NOSAVE") // its reply is the end of the connection
+	c.send("SHUTDOWN NOSAVE") // there is no reply; the connection closes instead
 	<-g.Done()
 	dial(t, g).expect("SHUTDOWN ABORT", "-ERR No shutdown in progress.")
 }

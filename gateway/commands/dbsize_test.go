@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestDBSizeCountsWhatKeysShows after all ways in which keys come and go: DBSIZE reads a
-// tally that the shards keep.
+// DBSIZE reads a tally that the shards maintain. The tally must agree with KEYS after every kind of command that adds
+// or removes keys.
 func TestDBSizeMatchesKeys(t *testing.T) {
 	c := dial(t, startNode(t))
 	for _, line := range []string{
@@ -28,7 +28,7 @@ func TestDBSizeMatchesKeys(t *testing.T) {
 			size := c.read()
 			names := strings.Count(keys, `"`) / 2
 			if size != fmt.Sprint(":", names) {
-				t.Errorf("after %s: DBSIZE in database %d is %s, KEYS shows %s", line, db*3, size, keys)
+				t.Errorf("after %s: DBSIZE in database %d is %s, but KEYS returns %s", line, db*3, size, keys)
 			}
 		}
 		c.send("SELECT 0")
@@ -36,7 +36,7 @@ func TestDBSizeMatchesKeys(t *testing.T) {
 	}
 }
 
-// TestDBSizeSeesAllOfATransactionOrNothing: keys come and go in pairs.
+// Writers add and remove keys in pairs, so DBSIZE must never return an odd number.
 func TestDBSizeIsAtomicWithTransactions(t *testing.T) {
 	g := startNode(t)
 	var writing sync.WaitGroup
@@ -65,10 +65,10 @@ func TestDBSizeIsAtomicWithTransactions(t *testing.T) {
 		}
 		c.send("DBSIZE")
 		if size := c.read(); strings.ContainsAny(size[len(size)-1:], "13579") {
-			t.Fatalf("half a transaction was counted: %s", size)
+			t.Fatalf("DBSIZE counted part of a transaction: %s", size)
 		}
 	}
 	if c.send("DBSIZE"); c.read() != ":0" {
-		t.Error("keys are counted that are gone")
+		t.Error("DBSIZE is not 0 after all keys were deleted")
 	}
 }

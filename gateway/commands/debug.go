@@ -24,7 +24,7 @@ var debugSpec = command.Spec{
 	Number:     72,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Tools for those who work on the server",
+	Summary:    "Provides debugging tools for server developers",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.Debugging,
@@ -32,7 +32,7 @@ var debugSpec = command.Spec{
 	SysCmd:     true,
 }
 
-// Names of the programs of DEBUG.
+// These are the names of the saga programs that DEBUG uses.
 const (
 	debugDigestName = "~debugdigest"
 	debugObjectName = "~debugobject"
@@ -48,31 +48,31 @@ const (
 
 var debugHelpLines = []string{
 	"DIGEST-VALUE <key> [<key> ...]",
-	"    A signature of the value of each key.",
+	"    Returns a digest of the value of each key.",
 	"ERROR <message>",
-	"    That error.",
+	"    Replies with the given error.",
 	"LOG <message>",
 	"    Writes the message to the node's log.",
 	"LOADAOF",
 	"    As RELOAD.",
 	"OBJECT <key>",
-	"    Where and how the value of the key is kept.",
+	"    Returns the address, encoding and size of the key's value.",
 	"PAUSE-CRON <0|1>",
-	"    Whether nobody looks for idle clients, and for expired keys that nobody asks for.",
+	"    Pauses or resumes idle client checks and active key expiry.",
 	"PROTOCOL <type>",
-	"    A value of that type: string, integer, double, bignum, null, array, set, map,",
+	"    Returns a sample value of the given type: string, integer, double, bignum, null, array, set, map,",
 	"    attrib, push, verbatim, true, false.",
 	"QUICKLIST-PACKED-THRESHOLD <size>",
-	"    From how many bytes on an element of a long list stands alone. 0: it is larger than",
-	"    others together.",
+	"    Sets the size at which a list element is stored in a separate node. With 0, only elements",
+	"    that exceed the normal node size are stored separately.",
 	"RELOAD [MERGE] [NOFLUSH] [NOSAVE]",
-	"    Turns all keys into what an RDB file has of them, in memory, and back.",
+	"    Encodes all keys in RDB format in memory and loads them again.",
 	"SET-ACTIVE-EXPIRE <0|1>",
-	"    Whether expired keys are removed before anybody asks for them.",
+	"    Enables or disables the background removal of expired keys.",
 	"SET-DISABLE-DENY-SCRIPTS <0|1>",
-	"    Whether scripts may call DEBUG.",
+	"    Sets whether scripts may call DEBUG.",
 	"SLEEP <seconds>",
-	"    Makes this connection wait; in a transaction all that need its keys or its event loop.",
+	"    Pauses this connection. In a transaction, it also blocks the transaction's keys and its event loop.",
 }
 
 func debug(s *session.Session, r *session.LocalCall) {
@@ -108,7 +108,7 @@ func debug(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// packedThreshold is the subcommand for how large elements of lists stand alone.
+// packedThreshold is the DEBUG subcommand that sets the size at which a list element is stored in a separate node.
 const packedThreshold = "quicklist-packed-threshold"
 
 func parseThreshold(arg []byte) (n uint32, ok bool) {
@@ -117,7 +117,7 @@ func parseThreshold(arg []byte) (n uint32, ok bool) {
 	return uint32(size), ok && size <= limit
 }
 
-// runProgram runs one of this package's programs on what follows the subcommand.
+// runProgram runs one of this package's saga programs, passing it the arguments that follow the subcommand.
 func runProgram(s *session.Session, r *session.LocalCall, name string) {
 	cmd := s.Server.Env.Find(name)
 	if r.Tx != nil {
@@ -127,7 +127,7 @@ func runProgram(s *session.Session, r *session.LocalCall, name string) {
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: r.Args[1:], DB: *r.DB})
 }
 
-// isSwitch tells whether a subcommand turns something on or off, on all nodes.
+// isDebugToggle reports whether arg is a DEBUG subcommand that turns a feature on or off on all nodes.
 func isDebugToggle(arg []byte) bool {
 	return equalFold(arg, "set-active-expire") || equalFold(arg, "pause-cron") || equalFold(arg, "set-disable-deny-scripts")
 }
@@ -146,13 +146,14 @@ func debugReload(s *session.Session, r *session.LocalCall) {
 		}
 	}
 	if noFlush && !merge && visibleFunctions(s, r).Len() > 0 {
-		r.Out.Error("ERR Error trying to load the RDB dump: its libraries of functions are there already, and MERGE was not given")
+		r.Out.Error("ERR Error trying to load the RDB dump: its function libraries already exist, and MERGE was not specified")
 		return
 	}
 	debugAllNodes(s, r)
 }
 
-// debugIsWide: what concerns keys is for all nodes.
+// debugIsClusterWide reports whether a DEBUG subcommand must run on all nodes, because it affects how keys or scripts
+// are handled.
 func debugIsClusterWide(args [][]byte) bool {
 	return len(args) == 3 && (isDebugToggle(args[1]) || equalFold(args[1], packedThreshold)) || len(args) > 1 && (equalFold(args[1], "reload") || equalFold(args[1], "loadaof"))
 }
@@ -161,14 +162,14 @@ func debugAllNodes(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		debugLocalNode(s.Server, r.Args)
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "it was not told"))
+			r.Out.Error(errUnresponsive(unresponsive, "the command may not have been applied there"))
 			return
 		}
 		r.Out.OK()
 	})
 }
 
-// debugHere is for what debugIsWide names.
+// debugForPeer runs a cluster-wide DEBUG subcommand on behalf of a peer. See debugIsClusterWide.
 func debugForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	debugLocalNode(srv, args)
 	w.OK()
@@ -197,7 +198,7 @@ func debugLocalNode(srv *session.Server, args [][]byte) {
 	for i, h := range srv.Env.Shards {
 		reload := shard.Func(func(e *engine.Engine) {
 			if err := dump.Reload(e, i, len(srv.Env.Shards), srv.Engine.Load()); err != nil {
-				slog.Error("the keys of a shard are not what a file makes of them: they stay as they were", "shard", i, "error", err)
+				slog.Error("DEBUG RELOAD round trip failed; shard left unchanged", "shard", i, "error", err)
 				srv.RecordPanic(err)
 			}
 		})
@@ -214,7 +215,7 @@ func setActiveExpire(srv *session.Server, on bool) {
 	srv.EachShard(func(e *engine.Engine) { e.KS.ActiveExpiryOff = !on })
 }
 
-// leadingInt reads the digits that arg begins with, as C's atoi does.
+// leadingInt parses the leading digits of arg, like atoi in C.
 func leadingInt(arg []byte) (n int) {
 	for _, b := range arg {
 		if b < '0' || b > '9' || n > math.MaxInt32 {
@@ -225,11 +226,11 @@ func leadingInt(arg []byte) (n int) {
 	return n
 }
 
-// maxSleep bounds DEBUG SLEEP to what a Duration holds with ease.
+// maxSleep caps DEBUG SLEEP so that the duration cannot overflow.
 const maxSleep = 24 * time.Hour
 
-// debugSleep makes the client wait, and nobody else, but for a transaction: that is one moment, so its event loop sleeps with it.
-// What is no number counts as 0, as in Redis.
+// debugSleep implements DEBUG SLEEP. It normally pauses only the calling client. A transaction is atomic, so there the
+// whole event loop sleeps. As in Redis, an argument that is not a number counts as 0.
 func debugSleep(s *session.Session, r *session.LocalCall) {
 	secs, err := strconv.ParseFloat(string(r.Args[2]), 64)
 	if err != nil || !(secs > 0) {
@@ -246,7 +247,7 @@ func debugSleep(s *session.Session, r *session.LocalCall) {
 	time.AfterFunc(duration, func() { respond((*reply.Writer).OK) })
 }
 
-// debugProtocol replies with a value of the type, to try clients with.
+// debugProtocol replies with a sample value of the named type, for testing clients.
 func debugProtocol(w *reply.Writer, name string) {
 	switch name {
 	case "string":
@@ -305,7 +306,7 @@ func writeThreeInts(w *reply.Writer) {
 	}
 }
 
-// ~debugobject <key> is DEBUG OBJECT.
+// The internal command ~debugobject <key> implements DEBUG OBJECT.
 var debugObjectSpec = command.Spec{
 	Name: debugObjectName, Number: 269, Group: command.GroupServer, Arity: 2,
 	Flags: command.Internal, Keys: command.Key1(command.RO), Route: command.RouteSaga,
@@ -326,5 +327,5 @@ func debugObject(t *saga.Tx) {
 		v[0].Int, v[4].Int, v[5].Bulk, v[1].Int, v[2].Int, v[3].Int))
 }
 
-// maxDebugLog is the length in bytes at which DEBUG LOG cuts its message.
+// maxDebugLog is the length in bytes at which DEBUG LOG truncates its message.
 const maxDebugLog = 1024

@@ -10,7 +10,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// ~debugdigest <key> [<key> ...] is DEBUG DIGEST-VALUE.
+// The internal command ~debugdigest <key> [<key> ...] implements DEBUG DIGEST-VALUE.
 var debugDigestSpec = command.Spec{
 	Name: debugDigestName, Number: 268, Group: command.GroupServer, Arity: -2,
 	Flags: command.Internal,
@@ -28,24 +28,23 @@ func debugDigest(t *saga.Tx) {
 	}
 }
 
-// digest is a signature as redis-server computes it, so that values of both can
-// be compared.
+// digest is a hash of a value, computed in the same way as in Redis so that the two can be compared.
 type digest [sha1.Size]byte
 
-// add makes the signature depend on b, but not on the order of additions.
+// add folds b into the digest. The result does not depend on the order of the calls.
 func (d *digest) add(b []byte) {
 	for i, x := range sha1.Sum(b) {
 		d[i] ^= x
 	}
 }
 
-// mix makes the signature depend on b and on the order.
+// mix folds b into the digest. The result depends on the order of the calls.
 func (d *digest) mix(b []byte) {
 	d.add(b)
 	*d = sha1.Sum(d[:])
 }
 
-// entries mixes the entries of a stream, as XRANGE has answered them.
+// mixStreamEntries mixes the entries of an XRANGE reply into the digest.
 func (d *digest) mixStreamEntries(response []byte) {
 	all, rest := reply.Parse(response)
 	for range all.Len {

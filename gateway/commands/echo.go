@@ -10,7 +10,7 @@ var echoSpec = command.Spec{
 	Number:     77,
 	Group:      command.GroupConnection,
 	Since:      "1.0.0",
-	Summary:    "Sends a string back",
+	Summary:    "Returns its argument",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale | command.Fast | command.Sessionless,

@@ -9,10 +9,10 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Where a client is told that a member is.
+// The functions in this file choose the address of a member that is advertised to a client.
 
-// portOf is where a client of a port finds the same one of a member. A member that knows no port for a Redis Cluster is
-// a node of one at its only port.
+// advertisedPort returns the port of m that is of the same kind as the port that the client connected to. If m has no
+// separate cluster-mode port, its only client port serves cluster-mode clients.
 func advertisedPort(s *session.Session, m *topology.Member) int {
 	switch ports := &s.Server.Ports; {
 	case s.Port == &ports.Secure && m.Announced.TLSPort != 0:
@@ -23,9 +23,10 @@ func advertisedPort(s *session.Session, m *topology.Member) int {
 	return cmp.Or(int(m.Announced.ClientPort), m.ClientPort)
 }
 
-// ipOf returns a member's address. Nodes that know each other by a loopback address are on the machine that the client has come to.
+// advertisedIP returns the address of m. If the nodes know each other by loopback addresses, they all run on the
+// machine that the client connected to, so a remote client is given that machine's address.
 func advertisedIP(s *session.Session, m *topology.Member) string {
-	addr, _ := netip.ParseAddr(m.Host) // a name is no loopback address
+	addr, _ := netip.ParseAddr(m.Host) // a host name fails to parse and is treated as non-loopback
 	if local, err := netip.ParseAddrPort(s.Conn.Local); err == nil && addr.IsLoopback() && !local.Addr().IsLoopback() {
 		return cmp.Or(m.Announced.IP, local.Addr().Unmap().String())
 	}
@@ -36,7 +37,7 @@ func endpointType(s *session.Session) string {
 	return s.Server.Config.Value("cluster-preferred-endpoint-type")
 }
 
-// hostOf returns a member's name if it has one and names are preferred, else its address.
+// advertisedHost returns the host name of m if it has one and host names are preferred, and its address otherwise.
 func advertisedHost(s *session.Session, m *topology.Member) string {
 	if m.Announced.Hostname != "" && endpointType(s) == "hostname" {
 		return m.Announced.Hostname
@@ -44,7 +45,8 @@ func advertisedHost(s *session.Session, m *topology.Member) string {
 	return advertisedIP(s, m)
 }
 
-// endpointOf is hostOf for clients of a Redis Cluster. "" tells them to use the host that they have asked.
+// advertisedEndpoint is like advertisedHost, but for cluster-mode clients. An empty result tells the client to reuse
+// the host that it is connected to.
 func advertisedEndpoint(s *session.Session, m *topology.Member) string {
 	if endpointType(s) == "unknown-endpoint" {
 		return ""
@@ -52,7 +54,7 @@ func advertisedEndpoint(s *session.Session, m *topology.Member) string {
 	return advertisedHost(s, m)
 }
 
-// writeSlotsNode writes a member for CLUSTER SLOTS: its endpoint, port and identity, and its other addresses.
+// writeSlotsNode writes a node entry of CLUSTER SLOTS: the endpoint, port, ID and alternative addresses.
 func writeSlotsNode(s *session.Session, w *reply.Writer, m *topology.Member) {
 	endpoint := advertisedEndpoint(s, m)
 	if w.Array(4); endpoint == "" {

@@ -20,7 +20,7 @@ func TestLatencyReportsEvictions(t *testing.T) {
 	}
 	c.expect("LATENCY HISTORY eviction-cycle", "[]")
 	c.expect("CONFIG SET maxmemory 1", "+OK")
-	for c.do("SET k v") == "+OK" { // the node evicts by itself, too, and may just have held a key
+	for c.do("SET k v") == "+OK" { // the node also evicts in the background, and may be holding a key at this instant
 		time.Sleep(time.Millisecond)
 	}
 	c.match("LATENCY LATEST", `\["eviction-cycle" :\d+ :\d+ :\d+\]`)
@@ -32,7 +32,7 @@ func TestLatencyReportsEvictions(t *testing.T) {
 	c.expect("LATENCY HISTORY eviction-cycle", "[]")
 }
 
-// Who has most in its buffers goes first, but nobody who has asked to stay.
+// The client that uses the most memory is evicted first, unless it has set NO-EVICT.
 func TestClientsAreEvicted(t *testing.T) {
 	g := startNode(t)
 	c, exempt, evicted := dial(t, g), dial(t, g), dial(t, g)
@@ -51,7 +51,7 @@ func TestClientsAreEvicted(t *testing.T) {
 	c.match("INFO stats", `evicted_clients:1\\r`)
 }
 
-// A client goes as soon as it takes too much, by a large word that it has only begun or by many small things.
+// A client is evicted as soon as it exceeds the limit, whether by announcing a large argument or by watching many keys.
 func TestClientsAreEvictedImmediately(t *testing.T) {
 	g := startNode(t)
 	g.Server.PauseReaping(true)
@@ -65,13 +65,13 @@ func TestClientsAreEvictedImmediately(t *testing.T) {
 	}
 	for i := 0; watcher.do(fmt.Sprint("WATCH ", i)) != "closed"; i++ {
 		if i > 10_000 {
-			t.Fatal("a client may watch any number of keys")
+			t.Fatal("the client was not evicted after watching 10,000 keys")
 		}
 	}
 	c.match("INFO stats", `evicted_clients:2\\r`)
 }
 
-// What clients have in their buffers counts at once, and no longer when they have gone.
+// Client buffers count as overhead immediately, and stop counting when the client disconnects.
 func TestClientBuffersCountAsOverhead(t *testing.T) {
 	const queued = 30 << 20
 	g := startNode(t)
@@ -84,12 +84,12 @@ func TestClientBuffersCountAsOverhead(t *testing.T) {
 	}
 	large.expect("PING", "+QUEUED")
 	if n := g.Server.Overhead().Clients; n < queued*9/10 {
-		t.Errorf("%d bytes count", n)
+		t.Errorf("only %d bytes are counted as client overhead", n)
 	}
 	large.expect("QUIT", "+OK")
 	for deadline := time.Now().Add(time.Minute); g.Server.Overhead().Clients != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d bytes still count", g.Server.Overhead().Clients)
+			t.Fatalf("%d bytes are still counted after the client disconnected", g.Server.Overhead().Clients)
 		}
 	}
 }

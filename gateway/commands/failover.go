@@ -10,7 +10,7 @@ var failoverSpec = command.Spec{
 	Number:     521,
 	Group:      command.GroupServer,
 	Since:      "6.2.0",
-	Summary:    "Refused: all nodes are masters",
+	Summary:    "Not supported: all nodes are masters",
 	Complexity: "O(1)",
 	Arity:      -1,
 	Flags:      command.Admin | command.NoScript | command.Stale,
@@ -26,12 +26,13 @@ var failoverSpec = command.Spec{
 	},
 }
 
-// failover says what to do instead. It does not drain the node: who asks for an exchange of roles does not want that to leave.
+// failover rejects FAILOVER and suggests alternatives. It does not drain the node, because an operator who asks for a
+// switchover does not want the node to leave the cluster.
 func failover(s *session.Session, r *session.LocalCall) {
 	if len(r.Args) == 2 && argIs(r, 1, "abort") {
 		r.Out.Error("ERR No failover in progress.")
 		return
 	}
-	r.Out.Error(s.Server.Suggest(errNoFailover) + ". To hand over to a redis-server that follows, say CLIENT PAUSE 60000 WRITE here, " +
-		"and REPLICAOF NO ONE there once it has caught up")
+	r.Out.Error(s.Server.Suggest(errNoFailover) + ". To switch to a downstream Redis server, run CLIENT PAUSE 60000 WRITE here, " +
+		"then REPLICAOF NO ONE on that server once it has caught up")
 }

@@ -24,33 +24,33 @@ var functionCommands = []session.Command{
 	{Spec: &functionStatsSpec, Run: functionStats, ForPeer: functionStatsForPeer},
 }
 
-// luaEngine is the name of the only engine.
+// luaEngine is the name of the only scripting engine.
 const luaEngine = "LUA"
 
 var functionHelpLines = []string{
 	"LOAD [REPLACE] <code>",
-	"    Adds a library, for all nodes. Its first line names it: #!lua name=<library>",
+	"    Loads a library on all nodes. Its first line must give its name: #!lua name=<library>",
 	"DELETE <library>",
 	"    Removes a library and its functions.",
 	"LIST [LIBRARYNAME <pattern>] [WITHCODE]",
-	"    The libraries and their functions.",
+	"    Lists the libraries and their functions.",
 	"STATS",
-	"    The function that has run for the longest time, on any node, and how many there are.",
+	"    Returns the longest-running function on any node, and the number of libraries and functions.",
 	"KILL",
-	"    Ends the functions that run for longer than busy-reply-threshold, or if none",
-	"    does, the one that runs for the longest; but none that has written.",
+	"    Kills the functions that have exceeded busy-reply-threshold or, if there are none,",
+	"    the longest-running function. A function that has written cannot be killed.",
 	"FLUSH [ASYNC|SYNC]",
-	"    Removes all libraries. Both modes are the same, as this takes no time.",
+	"    Removes all libraries. ASYNC and SYNC are equivalent, because the flush is immediate.",
 	"DUMP",
-	"    All libraries, as FUNCTION RESTORE takes them, here or in a Redis.",
+	"    Serializes all libraries for FUNCTION RESTORE on Troupe or Redis.",
 	"RESTORE <payload> [FLUSH|APPEND|REPLACE]",
-	"    Adds the libraries of a payload. FLUSH removes all others, REPLACE those of the same",
-	"    names; APPEND, the default, fails if there are such.",
+	"    Loads the libraries in a payload. FLUSH first removes all libraries, REPLACE overwrites those",
+	"    with the same name, and APPEND (the default) fails on a name conflict.",
 }
 
 func functionHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, functionHelpLines) }
 
-// functionsOf returns the libraries as a call sees them.
+// visibleFunctions returns the libraries that are visible to a call, including changes made earlier in its transaction.
 func visibleFunctions(s *session.Session, r *session.LocalCall) *script.Functions {
 	if r.Tx != nil {
 		return r.Tx.Functions()
@@ -124,7 +124,7 @@ func writeStrings(w *reply.Writer, texts ...string) {
 	}
 }
 
-// functionStats shows the function that has run for the longest time, on any node that answers.
+// functionStats implements FUNCTION STATS. It reports the longest-running function among the nodes that respond.
 func functionStats(s *session.Session, r *session.LocalCall) {
 	if busy := s.Server.Env.ScriptTracker.BusyWith(); busy == saga.EvalScript {
 		r.Out.Error(busy.BusyError())
@@ -138,7 +138,7 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 			}
 		}
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && call == nil {
-			r.Out.Error(errUnresponsive(unresponsive, "whether it runs a function is not known"))
+			r.Out.Error(errUnresponsive(unresponsive, "it may be running a function"))
 			return
 		}
 		w, set := r.Out, visibleFunctions(s, r)
@@ -166,7 +166,8 @@ func functionStats(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// functionStatsHere replies with the milliseconds, the name and the words of this node's oldest call, or with an empty array.
+// functionStatsForPeer replies with the running time in milliseconds, the name and the arguments of this node's oldest
+// function call. It replies with an empty array if no function is running.
 func functionStatsForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	call, millis := srv.Env.ScriptTracker.Function()
 	if call == nil {

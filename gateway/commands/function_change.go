@@ -17,25 +17,27 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// The catalog has the libraries. A node works out what a command makes of them, and the catalog takes that if they have not
-// changed meanwhile. The client gets its reply when no node can begin a call with the old ones any more.
+// Function libraries are stored in the catalog. The node that receives a command computes the new set of libraries and
+// commits it by compare-and-swap. The client receives its reply once no node can start a call with the old libraries.
 //
-// Clients of a Redis Cluster send these commands to all nodes. So at their port it is no error if the change is there already.
+// Cluster-mode clients send these commands to every node, so on the cluster-mode port it is not an error if the change
+// has already been applied.
 
 const (
 	errFlushOption   reply.Error = "ERR FUNCTION FLUSH only supports SYNC|ASYNC option"
 	errRestorePolicy reply.Error = "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."
 )
 
-var errLibrariesFull = reply.Error(fmt.Sprintf("ERR all libraries of functions together may have %d KiB", catalog.MaxLibraryBytes>>10))
+var errLibrariesFull = reply.Error(fmt.Sprintf("ERR function libraries are limited to %d KiB in total", catalog.MaxLibraryBytes>>10))
 
-// swapAgain is how long a change waits for this node to learn of one that came first.
+// swapRetryInterval is how long a change waits before it is retried, so that this node can learn of the change that
+// committed first.
 const swapRetryInterval = 5 * time.Millisecond
 
-// libraryEdit returns what a command makes of the libraries, or a reply.Error. It may be called more than once.
+// libraryEdit returns the libraries that result from a command, or a reply.Error. It may be called more than once.
 type libraryEdit func(current *script.Functions) (*script.Functions, error)
 
-// libraryReader returns the libraries that a command brings. Its first call compiles and runs their code, so it must
+// libraryReader returns the libraries that a command supplies. The first call compiles and runs their code, so it must
 // not be made on an event loop.
 type libraryReader func() (*script.Functions, error)
 
@@ -74,7 +76,7 @@ func prepareRestore(srv *session.Server, args [][]byte) func() any {
 	return payloadReader(srv, args[2]).prepare
 }
 
-// prepare makes the first call of the reader and returns the reader, which remembers the result.
+// prepare makes the first call to the reader and returns the reader, which caches the result.
 func (read libraryReader) prepare() any {
 	_, _ = read()
 	return read
@@ -168,8 +170,9 @@ func functionRestore(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// changeFunctions carries out a command that changes the libraries; done writes its reply. In a transaction only the commands
-// behind it see the change. It runs again when the transaction is over, see session.Command.InTurn.
+// changeFunctions runs a command that changes the libraries, and calls done to write its reply. Inside a transaction,
+// the change is at first visible only to the commands that follow. The command then runs again after the transaction to
+// apply it; see session.Command.AlsoInTx.
 func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.Writer), edit libraryEdit) {
 	if r.Tx != nil {
 		if next, err := edit(r.Tx.Functions()); err == nil {
@@ -182,7 +185,8 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 		version, err = swapFunctions(ctx, s.Server, edit)
 		return err
 	}
-	// A node that does not answer is waited for until its lease is over. It gets no other one before it has the change.
+	// Wait for an unresponsive node until its lease has expired. It cannot renew the lease until it has applied the
+	// change.
 	allApplied := func(a session.PeerReplies) bool {
 		applied := 0
 		a.Each(func(_ topology.MemberNumber, v reply.Value) {
@@ -204,10 +208,10 @@ func changeFunctions(s *session.Session, r *session.LocalCall, done func(*reply.
 	})
 }
 
-// swapFunctions changes the libraries in the catalog and on this node, and returns their version.
+// swapFunctions applies edit to the libraries in the catalog and on this node, and returns their resulting version.
 func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (version uint64, err error) {
 	for ; ctx.Err() == nil; time.Sleep(swapRetryInterval) {
-		if srv.Fenced() { // its libraries may be old
+		if srv.Fenced() { // this node's libraries may be stale
 			continue
 		}
 		current := srv.Env.Scripts.Functions()
@@ -215,7 +219,8 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 		if err != nil || slices.Equal(current.Codes(), next.Codes()) {
 			return current.Version, err
 		}
-		if next.Bytes() > catalog.MaxLibraryBytes { // also without a catalog, so that the node can read its own file
+		// Enforced even without a catalog, so that the node can load its own snapshot.
+		if next.Bytes() > catalog.MaxLibraryBytes {
 			return 0, errLibrariesFull
 		}
 		var swapped bool
@@ -228,15 +233,15 @@ func swapFunctions(ctx context.Context, srv *session.Server, edit libraryEdit) (
 			return current.Version + 1, err
 		}
 	}
-	return 0, reply.Error("CLUSTERDOWN this node is not in touch with most of the cluster: the libraries are as they were")
+	return 0, reply.Error("CLUSTERDOWN This node has lost quorum; the libraries were not changed")
 }
 
-// functionVersionHere replies with the version of this node's libraries.
+// functionVersionForPeer replies with the version of this node's libraries.
 func functionVersionForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(srv.Env.Scripts.Functions().Version))
 }
 
-// libraryError says why the libraries were not changed.
+// libraryError converts the error from a library change to an error reply.
 func libraryError(srv *session.Server, err error) reply.Error {
 	switch {
 	case errors.Is(err, catalog.TooLarge):

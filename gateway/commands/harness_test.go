@@ -15,16 +15,16 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// patience is how long a test waits for what must come.
+// testTimeout is how long a test waits for an expected event.
 const testTimeout = 20 * time.Second
 
-// node starts a node on a free port with changes to its configuration.
+// startNode starts a node on a free port, after applying the given changes to its configuration.
 func startNode(t *testing.T, change ...func(*server.Config)) *server.Gateway {
 	t.Helper()
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.PortExplicit, cfg.Shards, cfg.Loops = 0, true, 4, 2
 	cfg.EnableDebug = "yes"
-	cfg.ColdKeys = -1 // so that few keys are enough for prefetching
+	cfg.ColdKeys = -1 // enables prefetching even with few keys
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	for _, f := range change {
 		f(&cfg)
@@ -37,8 +37,7 @@ func startNode(t *testing.T, change ...func(*server.Config)) *server.Gateway {
 	return g
 }
 
-// client is a connection that sends commands as they are written and shows
-// replies compactly: +OK :1 "bulk" nil -ERR... [array elements].
+// client is a test connection. It renders replies compactly, as in +OK, :1, "bulk", nil, -ERR ... and [array elements].
 type client struct {
 	t *testing.T
 	c net.Conn
@@ -61,7 +60,7 @@ func dialAt(t *testing.T, at net.Addr) *client {
 	return &client{t, c, bufio.NewReader(c)}
 }
 
-// send sends a command given as words; ” is an empty one.
+// send sends a command given as space-separated arguments. A pair of single quotes stands for an empty argument.
 func (c *client) send(line string) {
 	c.t.Helper()
 	args := strings.Fields(line)
@@ -91,7 +90,7 @@ func (c *client) do(line string) string {
 	return c.read()
 }
 
-// expect sends a command and compares its reply.
+// expect sends a command and checks that the reply equals want.
 func (c *client) expect(line, want string) {
 	c.t.Helper()
 	if got := c.do(line); got != want {
@@ -99,7 +98,7 @@ func (c *client) expect(line, want string) {
 	}
 }
 
-// match sends a command and matches its reply with a regular expression.
+// match sends a command and checks the reply against a regular expression.
 func (c *client) match(line, pattern string) {
 	c.t.Helper()
 	if got := c.do(line); !regexp.MustCompile(pattern).MatchString(got) {
@@ -107,14 +106,14 @@ func (c *client) match(line, pattern string) {
 	}
 }
 
-// read reads one reply; "closed" is the end of the connection.
+// read reads one reply. It returns "closed" if the connection has closed.
 func (c *client) read() string {
 	c.t.Helper()
 	c.c.SetReadDeadline(time.Now().Add(testTimeout))
 	line, err := c.r.ReadString('\n')
 	if err != nil {
 		if ne, ok := err.(net.Error); ok && ne.Timeout() {
-			c.t.Fatal("no reply")
+			c.t.Fatal("timed out waiting for a reply")
 		}
 		return "closed"
 	}

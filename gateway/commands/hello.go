@@ -12,7 +12,7 @@ var helloSpec = command.Spec{
 	Number:     100,
 	Group:      command.GroupConnection,
 	Since:      "6.0.0",
-	Summary:    "Agrees on the protocol, and may log in and name the connection too",
+	Summary:    "Negotiates the protocol version, and optionally authenticates and names the connection",
 	Complexity: "O(1)",
 	Arity:      -1,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy,
@@ -29,7 +29,7 @@ var helloSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "`protover` may be left out; alone, the command tells about the connection."},
+		{Since: "6.2.0", What: "`protover` is optional. Without arguments, the command describes the connection."},
 	},
 }
 
@@ -41,8 +41,8 @@ const (
 		"select the RESP protocol version at the same time"
 )
 
-// hello takes its options one by one and keeps what those before a wrong one
-// have done, as Redis does.
+// hello implements HELLO. As in Redis, options are applied in order, and those before an invalid option remain in
+// effect.
 func hello(s *session.Session, r *session.LocalCall) {
 	version := int64(0)
 	if len(r.Args) > 1 {

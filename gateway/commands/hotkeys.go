@@ -14,7 +14,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// hotkeysCommands are HOTKEYS of Redis 8.6. They read the samples that the page shows, so tracking costs nothing more.
+// hotkeysCommands implements the HOTKEYS command of Redis 8.6. It uses the samples that are already collected for the
+// console, so tracking adds no overhead.
 var hotkeysCommands = []session.Command{
 	{Spec: &hotkeysSpec},
 	{Spec: &hotkeysGetSpec, Run: hotkeysGet, ForPeer: hotkeysGetForPeer},
@@ -29,7 +30,7 @@ var hotkeysSpec = command.Spec{
 	Number:     500,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "The keys that take most time",
+	Summary:    "Tracks the keys that consume the most time",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -41,7 +42,7 @@ var hotkeysGetSpec = command.Spec{
 	Number:     501,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "The keys that have taken most time since HOTKEYS START",
+	Summary:    "Returns the keys that have consumed the most time since HOTKEYS START",
 	Complexity: "O(1)",
 	Arity:      2,
 	Route:      command.RouteLocal,
@@ -55,7 +56,7 @@ var hotkeysHelpSpec = command.Spec{
 	Number:     502,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "What HOTKEYS can do",
+	Summary:    "Describes the HOTKEYS subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Route:      command.RouteLocal,
@@ -67,7 +68,7 @@ var hotkeysResetSpec = command.Spec{
 	Number:     503,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "Forgets the keys that were tracked",
+	Summary:    "Discards the tracking results",
 	Complexity: "O(1)",
 	Arity:      2,
 	Route:      command.RouteLocal,
@@ -80,7 +81,7 @@ var hotkeysStartSpec = command.Spec{
 	Number:     504,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "Begins to track which keys take most time",
+	Summary:    "Starts tracking the keys that consume the most time",
 	Complexity: "O(1)",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -99,7 +100,7 @@ var hotkeysStopSpec = command.Spec{
 	Number:     505,
 	Group:      command.GroupServer,
 	Since:      "8.6.0",
-	Summary:    "Ends the tracking, and keeps what it has found",
+	Summary:    "Stops tracking and keeps the results",
 	Complexity: "O(1)",
 	Arity:      2,
 	Route:      command.RouteLocal,
@@ -109,19 +110,20 @@ var hotkeysStopSpec = command.Spec{
 
 var hotkeysHelpLines = []string{
 	"START METRICS 1 CPU [COUNT <k>] [DURATION <seconds>]",
-	"    Begins to track which keys take most time, on all nodes. One quick command in 64 is sampled, whatever",
-	"    SAMPLE says. NET is not tracked.",
+	"    Starts tracking the keys that consume the most time, on all nodes. One in 64 fast commands is sampled,",
+	"    regardless of SAMPLE. The NET metric is not supported.",
 	"GET",
-	"    The keys that have taken most time since then, with their microseconds.",
+	"    Returns the keys that have consumed the most time since START, with their times in microseconds.",
 	"STOP",
-	"    Ends the tracking, and keeps what it has found.",
+	"    Stops tracking and keeps the results.",
 	"RESET",
-	"    Forgets that.",
+	"    Discards the tracking results.",
 }
 
 func hotkeysHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, hotkeysHelpLines) }
 
-// hotkeysChange makes a command that changes the tracking of this node and then, unless that is refused, of all others.
+// hotkeysCommand returns a command that applies change to this node's tracking state and, if that succeeds, to that of
+// all other nodes.
 func hotkeysCommand(spec *command.Spec, change func(*session.HotTracking, [][]byte) (*session.HotTracking, reply.Error)) session.Command {
 	applyLocally := func(srv *session.Server, args [][]byte) (err reply.Error) {
 		srv.Metrics.HotKeys.UpdateTracking(func(t *session.HotTracking) *session.HotTracking {
@@ -142,7 +144,7 @@ func hotkeysCommand(spec *command.Spec, change func(*session.HotTracking, [][]by
 			}
 			r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-					r.Out.Error(errUnresponsive(unresponsive, "only the other nodes have done it"))
+					r.Out.Error(errUnresponsive(unresponsive, "the command was applied only on the other nodes"))
 					return
 				}
 				r.Out.OK()
@@ -151,7 +153,7 @@ func hotkeysCommand(spec *command.Spec, change func(*session.HotTracking, [][]by
 	}
 }
 
-// How many keys GET shows, as in Redis.
+// These are the default and maximum number of keys that HOTKEYS GET returns, as in Redis.
 const defaultHotKeys, maxHotKeys = 10, 64
 
 func hotkeysStart(t *session.HotTracking, args [][]byte) (*session.HotTracking, reply.Error) {
@@ -176,7 +178,7 @@ func hotkeysStart(t *session.HotTracking, args [][]byte) (*session.HotTracking, 
 			}
 		case "duration":
 			if !ok || n < 0 || n > math.MaxInt32 {
-				return t, "ERR DURATION must be a number of seconds, or 0 for no end"
+				return t, "ERR DURATION must be a number of seconds, or 0 for no limit"
 			} else if n > 0 {
 				next.Until = now.Add(time.Duration(n) * time.Second)
 			}
@@ -193,7 +195,8 @@ func hotkeysStart(t *session.HotTracking, args [][]byte) (*session.HotTracking, 
 	return next, ""
 }
 
-// hotkeysMetrics returns the words behind the metrics. As in Redis, a metric that is not tracked may stand beside one that is.
+// hotkeysMetrics parses the METRICS option and returns the remaining arguments. As in Redis, unsupported metrics are
+// ignored as long as one metric is supported.
 func hotkeysMetrics(args [][]byte) ([][]byte, reply.Error) {
 	if len(args) < 2 || !equalFold(args[0], "metrics") {
 		return nil, "ERR METRICS parameter is required"
@@ -224,7 +227,7 @@ func hotkeysReset(t *session.HotTracking, _ [][]byte) (*session.HotTracking, rep
 	return nil, ""
 }
 
-// tracked is what a node's tracking has found. Names are bytes, which JSON keeps as they are.
+// hotKeyResult is the result of one node's tracking. Names are byte slices so that JSON encoding preserves binary keys.
 type hotKeyResult struct {
 	Names   [][]byte
 	Seconds []float64
@@ -249,14 +252,14 @@ func localHotKeys(srv *session.Server) (found hotKeyResult, tracking session.Hot
 
 func hotkeysGetForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	found, _ := localHotKeys(srv)
-	text, _ := json.Marshal(found) // bytes and finite numbers always have a form
+	text, _ := json.Marshal(found) // cannot fail for bytes and finite numbers
 	w.Bulk(text)
 }
 
 func hotkeysGet(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its hot keys are not known"))
+			r.Out.Error(errUnresponsive(unresponsive, "its hot keys are unavailable"))
 			return
 		}
 		local, tracking := localHotKeys(s.Server)

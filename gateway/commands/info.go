@@ -19,7 +19,7 @@ var infoSpec = command.Spec{
 	Number:     119,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Figures about the server, by section",
+	Summary:    "Returns server information and statistics, by section",
 	Complexity: "O(1)",
 	Arity:      -1,
 	Flags:      command.Loading | command.Stale,
@@ -30,20 +30,20 @@ var infoSpec = command.Spec{
 		{Name: "section", Type: command.ArgString, Optional: true, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes several sections."},
+		{Since: "7.0.0", What: "Takes multiple sections."},
 	},
 }
 
-// Names of the programs of INFO.
+// These are the names of the saga programs that INFO uses.
 const (
 	infoAllName     = "~info"
 	infoNodeName    = "~infonode"
 	infoPartialName = "~infosome"
 )
 
-// ~info <totals> [<section> ...] is INFO: at one moment of all shards. ~infosome is the
-// same where some shards are on nodes that are down: of the others, one by one. ~infonode is
-// about the node's own shards, at a port of a Redis Cluster.
+// The internal command ~info <totals> [<section> ...] implements INFO by reading all shards at one point in time.
+// ~infosome is used when some shards are unavailable, and reads the remaining ones individually. ~infonode reads only
+// this node's shards, and is used on the cluster-mode port.
 var (
 	infoAllSpec = command.Spec{
 		Name: infoAllName, Number: 284, Group: command.GroupServer, Arity: -2,
@@ -59,30 +59,31 @@ var (
 	}
 )
 
-// usualReport is room for INFO without words.
+// typicalInfoBytes is the space preallocated for the output of INFO without arguments.
 const typicalInfoBytes = 5 << 10
 
-// report is one INFO.
+// infoReport holds the inputs and output of one INFO command.
 type infoReport struct {
 	srv          *session.Server
-	port         *session.Port  // at which INFO was asked for
-	log          *changelog.Log // of the node, nil: nobody needs it
-	clusterStats admin.Stats    // of all shards together
-	portStats    admin.Stats    // of those that the port is about
-	nodeStats    admin.Stats    // of this node's shards
-	shardsDown   int            // shards that nobody could be asked about
+	port         *session.Port  // the port that received the command
+	log          *changelog.Log // this node's log, or nil if it is not in use
+	clusterStats admin.Stats    // sum over all shards
+	portStats    admin.Stats    // nodeStats on the cluster-mode port, and clusterStats otherwise
+	nodeStats    admin.Stats    // sum over this node's shards
+	shardsDown   int            // number of shards that could not be queried
 	totals       totals
 	out          []byte
 }
 
-// keyCounters returns the cumulative counters of the node or of the cluster, whichever the port is about.
+// keyCounters returns the cumulative key counters: those of the node on the cluster-mode port, and those of the cluster
+// otherwise.
 func (w *infoReport) keyCounters() keyspace.Counters {
 	history := &w.srv.Memory.ClusterHistory
 	if w.port.ClusterMode {
 		history = &w.srv.Memory.NodeHistory
 	}
 	sum := w.portStats.Clone()
-	sum.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
+	sum.AddReport(w.srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
 	return history.Totals(&sum)
 }
 
@@ -103,22 +104,22 @@ func (w *infoReport) field(name string, value any) {
 	w.out = append(w.out, "\r\n"...)
 }
 
-// fields writes pairs of name and value.
+// fields writes a field for each pair of name and value.
 func (w *infoReport) fields(pairs ...any) {
 	for i := 0; i < len(pairs); i += 2 {
 		w.field(pairs[i].(string), pairs[i+1])
 	}
 }
 
-// section is a part of INFO.
+// section is one section of the INFO output.
 type section struct {
 	name, title string
 	inDefault   bool
-	needsShards bool // it shows what the shards know
+	needsShards bool // the section includes statistics from shards
 	write       func(*infoReport)
 }
 
-// sections are in Redis's order.
+// sections lists the INFO sections in the order that Redis uses.
 var sections = []section{
 	{"server", "Server", true, false, serverSection},
 	{"clients", "Clients", true, false, clientsSection},
@@ -136,8 +137,8 @@ var sections = []section{
 	{totalsName, "Cluster_totals", false, true, totalsSection},
 }
 
-// info shows this node, the keys of all nodes, and if it is asked for, the sum of all
-// nodes. In a script other nodes are not asked.
+// info implements INFO. It reports this node's state and the keys of the whole cluster, and on request the totals of
+// all nodes. Inside a script, other nodes are not queried.
 func info(s *session.Session, r *session.LocalCall) {
 	if r.Tx != nil {
 		infoWithTotals(s, r, nil)
@@ -172,7 +173,7 @@ func infoWithTotals(s *session.Session, r *session.LocalCall, a session.PeerRepl
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: args, DB: *r.DB})
 }
 
-// reportName returns the program that can ask the shards that are there.
+// infoProgramName returns the name of the INFO program that suits the port and the currently available shards.
 func infoProgramName(s *session.Session, totals bool) string {
 	switch {
 	case s.Port.ClusterMode && !totals:
@@ -183,8 +184,8 @@ func infoProgramName(s *session.Session, totals bool) string {
 	return infoAllName
 }
 
-// infoFenced is INFO of a node that must not serve its shards just now, and asks nobody:
-// whoever looks after it needs it most then.
+// infoFenced implements INFO on a fenced node, without running a saga. INFO must keep working in that state, because
+// that is when an operator needs it most.
 func infoFenced(s *session.Session, r *session.LocalCall, a session.PeerReplies) {
 	s.FlushStats()
 	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: sumTotals(a), out: make([]byte, 0, typicalInfoBytes)}
@@ -202,7 +203,7 @@ func infoFenced(s *session.Session, r *session.LocalCall, a session.PeerReplies)
 	r.Out.Verbatim("txt", w.out)
 }
 
-// lostShards returns the shards that nobody serves.
+// unavailableShards returns the shards whose primary is down or suspected.
 func unavailableShards(srv *session.Server) map[int]bool {
 	unavailable := map[int]bool{}
 	d := srv.Env.Topology.Load()
@@ -215,10 +216,11 @@ func unavailableShards(srv *session.Server) map[int]bool {
 	return unavailable
 }
 
-// showInfo asks the shards, so that INFO shows what was done before it.
+// infoProgram is the saga program for INFO and MEMORY STATS. It queries the shards, so that the output reflects all
+// earlier commands.
 func infoProgram(t *saga.Tx) {
 	s := t.Call.Local.(*session.Session)
-	if t.Call.Post == nil { // on the session's loop
+	if t.Call.Post == nil { // running on the session's event loop
 		s.FlushStats()
 	}
 	w := infoReport{srv: s.Server, port: s.Port, log: s.Conn.Log(), totals: decodeTotals(t.Args[1]), out: make([]byte, 0, typicalInfoBytes)}
@@ -246,7 +248,8 @@ func infoProgram(t *saga.Tx) {
 	t.Out.Verbatim("txt", w.out)
 }
 
-// askShards gathers the figures of shards that are on several nodes, or busy.
+// queryShards collects shard statistics by running steps. It is used when the shards are busy or spread over several
+// nodes.
 func (w *infoReport) queryShards(t *saga.Tx, unavailable map[int]bool) {
 	cmd := t.Find(admin.StatsName)
 	var steps []saga.Step

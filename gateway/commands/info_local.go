@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard"
 )
 
-// OwnInfo returns all fields of INFO about what this node has itself: as at its port of a Redis Cluster. It asks no other
-// node, and shards that are busy for long are left out.
+// LocalInfo returns all INFO fields for this node alone, as reported on its cluster-mode port. It does not query other
+// nodes, and it omits shards that stay busy for longer than shardLockTimeout.
 func LocalInfo(srv *session.Server) map[string]string {
 	w := infoReport{srv: srv, port: &srv.Ports.ClusterMode, log: srv.Env.Log, out: make([]byte, 0, typicalInfoBytes)}
 	d := srv.Env.Topology.Load()
@@ -30,10 +30,10 @@ func LocalInfo(srv *session.Server) map[string]string {
 	return fields
 }
 
-// shardWait is how long OwnInfo waits for a busy shard.
+// shardLockTimeout is how long LocalInfo waits for a busy shard.
 const shardLockTimeout = 500 * time.Millisecond
 
-// acquire takes the ownership of a shard, if that is possible within shardWait.
+// lockShard tries to lock a shard's mailbox for up to shardLockTimeout, and reports whether it succeeded.
 func lockShard(h *shard.Handle) bool {
 	for end := time.Now().Add(shardLockTimeout); !h.Mailbox.TryLockSpin(); time.Sleep(100 * time.Microsecond) {
 		if time.Now().After(end) {

@@ -14,13 +14,13 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// RedisVersion is that of the Redis that clients are to take the node for.
+// RedisVersion is the Redis version that the node reports to clients.
 const RedisVersion = "7.0.15"
 
-// troupeVersion is the version of Troupe since which its own commands are there.
+// troupeVersion is the Troupe version that introduced the TROUPE commands.
 const troupeVersion = "0.1.0"
 
-// ticksPerSecond is how often shards look for work by themselves.
+// ticksPerSecond is the frequency at which shards run their background work.
 const ticksPerSecond = 10
 
 func serverSection(w *infoReport) {
@@ -40,11 +40,11 @@ func serverSection(w *infoReport) {
 	)
 }
 
-// lruClockMask is the range of Redis's clock of accesses.
+// lruClockMask limits a time to the range of the Redis LRU clock.
 const lruClockMask = 1<<24 - 1
 
-// recoveredPanics counts the defects that were met: in shards, by commands outside of
-// them, and by control messages.
+// recoveredPanics returns the number of panics recovered in shards, in commands outside shards, and in control message
+// handlers.
 func recoveredPanics(srv *session.Server) uint64 {
 	n := srv.Stats.Recovered.Load() + rejectedTraffic(srv).ControlPanic
 	for _, h := range srv.Env.Shards {
@@ -113,7 +113,7 @@ func percent(part, whole int64) string {
 
 func ratio(a, b int64) string { return fmt.Sprintf("%.2f", float64(a)/float64(max(b, 1))) }
 
-// human writes a number of bytes as Redis does: 1.50M.
+// humanBytes formats a number of bytes as Redis does, for example "1.50M".
 func humanBytes(n int64) string {
 	if n < 1<<10 {
 		return strconv.FormatInt(n, 10) + "B"

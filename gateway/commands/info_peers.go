@@ -9,15 +9,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// figuresWord asks a node for the figures of its shards, in place of INFO's words.
+// shardStatsArg replaces the arguments of INFO in a peer query to request the peer's shard statistics.
 const shardStatsArg = "~stats"
 
 func needsShardStats(wanted func(*section) bool) bool {
 	return slices.ContainsFunc(sections, func(c section) bool { return c.needsShards && wanted(&c) })
 }
 
-// infoOfNodes is INFO without totals. Where shards are on several nodes each is asked once for the sum of its shards. So
-// INFO shows all that was done before it, though not all nodes at one moment. If a node cannot tell, a saga asks the shards.
+// infoFromPeers implements INFO without cluster totals. If the shards are spread over several nodes, it queries each
+// node once for the sum over its shards. The result reflects all earlier commands, but is not a point-in-time view
+// across nodes. If a node cannot provide its sum, a saga queries the shards instead.
 func infoFromPeers(s *session.Session, r *session.LocalCall) {
 	srv := s.Server
 	peers := srv.Peers()
@@ -42,7 +43,8 @@ func infoFromPeers(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// addNode adds the figures that a node has answered with; false: it has none, or another directory.
+// addNode adds the statistics in a peer's response. It returns false if the peer had none, or used a different topology
+// epoch.
 func (w *infoReport) addNode(response []byte, epoch uint64) bool {
 	v, rest := reply.Parse(response)
 	if v.Len != 2 {
@@ -56,14 +58,14 @@ func (w *infoReport) addNode(response []byte, epoch uint64) bool {
 	return true
 }
 
-// shardTries is how often a node tries to own a shard that is busy, to read its figures.
+// shardLockAttempts is how many times localShardStats tries to lock a busy shard.
 const shardLockAttempts = 16
 
-// figuresHere returns the sum of this node's shards, and the epoch of the directory that says which they are. ok is false if
-// one of them is busy, or the node may not serve.
+// localShardStats returns the sum over this node's shards, and the epoch of the topology that assigns them. ok is false
+// if a shard is busy or has just moved, or if the node is fenced.
 func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool) {
 	d := srv.Env.Topology.Load()
-	f.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shards that could report.
+	f.AddReport(srv.Env.KeyCounters.Report()) // The node may have no shard that could report these counters.
 	for i, h := range srv.Env.Shards {
 		if !d.IsLocal(i) {
 			continue
@@ -77,7 +79,7 @@ func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool)
 		if !locked {
 			return f, 0, false
 		}
-		closed := h.Engine.Closed() // it has just moved
+		closed := h.Engine.Closed() // true if the shard has just moved
 		f.AddEngine(h.Engine)
 		if h.Mailbox.Unlock(); closed {
 			return f, 0, false
@@ -86,7 +88,7 @@ func localShardStats(srv *session.Server) (f admin.Stats, epoch uint64, ok bool)
 	return f, d.Epoch, !srv.Fenced()
 }
 
-// writeFigures answers another node that asks by figuresWord.
+// writeShardStats replies to a peer query that carries shardStatsArg.
 func writeShardStats(srv *session.Server, w *reply.Writer) {
 	f, epoch, ok := localShardStats(srv)
 	if !ok {

@@ -13,14 +13,14 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// noReplID is the replication id of a node that replicates nothing.
+// noReplID is the replication ID reported when there is no replication stream.
 var noReplID = strings.Repeat("0", 40)
 
-// persistenceSection shows changes since the last save of any node, and this node's saves and log.
+// persistenceSection reports the changes since the last save by any node, and the state of this node's saves and log.
 func persistenceSection(w *infoReport) {
 	st := w.srv.Saver.Status()
 	changes := w.portStats.Changes + w.srv.Env.Scripts.Functions().Version
-	if changes >= st.Changes { // else shards count anew, as their nodes have come back
+	if changes >= st.Changes { // otherwise the counters were reset when nodes restarted
 		changes -= st.Changes
 	}
 	keys := int64(0)
@@ -56,7 +56,7 @@ func persistenceSection(w *infoReport) {
 	}
 }
 
-// flag is a truth as INFO shows it.
+// boolToInt converts a boolean to the 0 or 1 that INFO reports.
 func boolToInt(b bool) int64 {
 	if b {
 		return 1
@@ -64,7 +64,7 @@ func boolToInt(b bool) int64 {
 	return 0
 }
 
-// wholeSeconds is a time as INFO shows it, or -1 if there is none.
+// secondsOrNone returns d in whole seconds, or -1 if valid is false.
 func secondsOrNone(d time.Duration, valid bool) int64 {
 	if !valid {
 		return -1
@@ -143,8 +143,8 @@ func replicationSection(w *infoReport) {
 	)
 }
 
-// commandstatsSection shows times that are estimates: of each command, the first
-// call of a loop's turn is timed.
+// commandstatsSection reports per-command statistics. The times are estimates, because only the first call of a fast
+// command in each event loop iteration is timed.
 func commandstatsSection(w *infoReport) {
 	for _, c := range w.srv.Metrics.List(w.srv.Table) {
 		micros := c.Nanos / 1000
@@ -160,7 +160,7 @@ func errorstatsSection(w *infoReport) {
 	}
 }
 
-// safeName keeps the punctuation of INFO out of a name that scripts may choose.
+// safeName replaces INFO's delimiter characters in a name that scripts can choose.
 func safeName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune("#:\n\r", r) {
@@ -170,13 +170,12 @@ func safeName(name string) string {
 	}, name)
 }
 
-// clusterSection says what clients look for before they ask CLUSTER, and at which port that
-// is answered.
-// Shards whose node is down are missing in what INFO says of keys.
+// clusterSection reports cluster_enabled, which clients check before they send CLUSTER commands, and the port that
+// accepts those commands. It also reports the number of unavailable shards, whose keys are missing from the other
+// sections.
 //
-// What the node's own ports have turned away came from strangers, or from nodes that
-// have lost their minds: all is zero in a healthy cluster, but for messages dropped
-// while nodes come and go.
+// The rejection counters count traffic to the internal ports from unknown hosts or misbehaving nodes. They are zero in
+// a healthy cluster, except for messages dropped while nodes join and leave.
 func clusterSection(w *infoReport) {
 	rejected, clusterEnabled := rejectedTraffic(w.srv), 0
 	if w.port.ClusterMode {
@@ -193,7 +192,7 @@ func clusterSection(w *infoReport) {
 	}
 }
 
-// copying tells how copies of this node's shards, and of others' here, came to what they have.
+// replicationStats returns this node's replication counters, both as a primary and as a replica.
 func replicationStats(srv *session.Server) (s session.ReplicationStats) {
 	if c, ok := srv.Cluster.(session.ReplicaSource); ok {
 		s = c.ReplicationStats()
@@ -201,8 +200,8 @@ func replicationStats(srv *session.Server) (s session.ReplicationStats) {
 	return s
 }
 
-// turnedAway is what the ports for gossip and control messages have not let in, if the
-// node has such.
+// rejectedTraffic returns the rejection counters of the gossip and control ports, or zeros if the node has no such
+// ports.
 func rejectedTraffic(srv *session.Server) (t cluster.RejectionStats) {
 	if c, ok := srv.Cluster.(session.RejectionCounter); ok {
 		t = c.RejectionStats()

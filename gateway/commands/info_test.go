@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// info returns a field of INFO.
+// info returns the value of an INFO field.
 func (c *client) info(field string) string {
 	c.t.Helper()
 	for _, line := range strings.Split(c.do("INFO everything"), `\r\n`) {
@@ -30,7 +30,7 @@ func TestInfoKeyspaceIsExact(t *testing.T) {
 		c.send(fmt.Sprintf("SET k%d v", i))
 	}
 	c.send("EXPIRE k1 1000")
-	c.send("INFO keyspace") // in one pipeline with the writes
+	c.send("INFO keyspace") // pipelined with the writes
 	for range 51 {
 		c.read()
 	}
@@ -79,7 +79,7 @@ func TestInfoCommandAndErrorStats(t *testing.T) {
 	c.match("INFO commandstats", `^"# Commandstats\\r\\ncmdstat_config\|resetstat:calls=1,usec=\d+,usec_per_call=\d+\.00,rejected_calls=0,failed_calls=0\\r\\n"$`)
 	c.do("LPUSH l x")
 	c.do("INCR l") // fails
-	c.do("INCR")   // is rejected
+	c.do("INCR")   // rejected
 	c.do("GET l")  // fails
 	c.do("BOGUS")
 	if got := c.info("cmdstat_incr"); !strings.HasPrefix(got, "calls=1,") || !strings.HasSuffix(got, "rejected_calls=1,failed_calls=1") {
@@ -107,7 +107,7 @@ func TestInfoHitsAndMisses(t *testing.T) {
 	c.do("GET k")
 	c.do("GET k")
 	c.do("GET missing")
-	c.do("INCR n") // no lookup that counts
+	c.do("INCR n") // lookups by write commands are not counted
 	c.expectInfo("keyspace_hits", "2")
 	c.expectInfo("keyspace_misses", "1")
 	c.expect("CONFIG RESETSTAT", "+OK")

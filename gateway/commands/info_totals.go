@@ -9,10 +9,10 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// totalsName is the section of INFO that sums up all nodes.
+// totalsName is the name of the INFO section that sums the statistics of all nodes.
 const totalsName = "cluster_totals"
 
-// wantsTotals tells whether INFO with these words shows totals.
+// wantsTotals reports whether the INFO arguments select the cluster totals.
 func wantsTotals(args [][]byte) bool {
 	for _, arg := range args[1:] {
 		if w := strings.ToLower(string(arg)); w == "all" || w == "everything" || w == totalsName {
@@ -22,11 +22,11 @@ func wantsTotals(args [][]byte) bool {
 	return false
 }
 
-// totals are figures of nodes: first how many they are, and how many more have not
-// answered, then one for each of totalFields.
+// totals holds statistics summed over peers: the number of peers that responded, the number that did not, and then one
+// sum for each entry of totalFields.
 type totals [2 + len(totalFields)]int64
 
-// totalFields are the figures of a node that make sense as a sum.
+// totalFields lists the node statistics that can be meaningfully summed.
 var totalFields = [...]struct {
 	name string
 	of   func(*session.Server) int64
@@ -43,7 +43,8 @@ var totalFields = [...]struct {
 	{"total_error_replies", func(srv *session.Server) int64 { return int64(srv.Stats.Errors.Load()) }},
 }
 
-// infoHere replies with the figures of this node.
+// infoForPeer replies with this node's values of totalFields, or with its shard statistics if the query carries
+// shardStatsArg.
 func infoForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	if len(args) == 1 && string(args[0]) == shardStatsArg {
 		writeShardStats(srv, w)
@@ -55,7 +56,7 @@ func infoForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	}
 }
 
-// addTotals adds what other nodes have answered.
+// sumTotals sums the responses of the peers.
 func sumTotals(a session.PeerReplies) (t totals) {
 	for i := range a {
 		if a[i].Reply == nil {
@@ -86,8 +87,8 @@ func decodeTotals(arg []byte) (t totals) {
 	return t
 }
 
-// totalsSection adds this node to what the others have answered. Keys are counted
-// where they are.
+// totalsSection adds this node's values to the peers' totals and reports the result. Key counts come from the shards
+// instead.
 func totalsSection(w *infoReport) {
 	d, down := w.srv.Env.Topology.Load(), 0
 	for i := range d.Members {

@@ -14,24 +14,24 @@ import (
 
 var latencyHelpLines = []string{
 	"DOCTOR",
-	"    Says in words what was slow.",
+	"    Summarizes the latency spikes and suggests remedies.",
 	"GRAPH <event>",
-	"    Draws the event's latencies.",
+	"    Draws a graph of the latency spikes of an event.",
 	"HISTOGRAM [<command> ...]",
-	"    How many calls of commands took how long at most, in microseconds.",
+	"    Returns the cumulative latency distribution of commands, in microseconds.",
 	"HISTORY <event>",
-	"    Seconds with a latency above latency-monitor-threshold, and the worst of each, in milliseconds.",
+	"    Returns the highest latency in milliseconds for each second that exceeded latency-monitor-threshold.",
 	"LATEST",
-	"    Of each event: when it was last above the threshold, how long it took, and the longest ever.",
+	"    Returns the time and duration of the latest spike of each event, and its all-time maximum.",
 	"RESET [<event> ...]",
-	"    Forgets the events that are named, or all.",
+	"    Clears the history of the given events (default: all events).",
 	"Events are \"command\", \"eviction-cycle\" and \"eviction-del\".",
 }
 
 func latencyHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, latencyHelpLines) }
 
-// latencyHere answers all questions but RESET: of each event the worst latency, and then pairs of second and milliseconds,
-// with nextEvent between two events.
+// latencyForPeer serves DOCTOR, GRAPH, HISTORY and LATEST. For each event it writes the maximum latency, followed by
+// pairs of Unix time and milliseconds. Events are separated by eventSeparator.
 func latencyForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	var n []int64
 	for e := range session.EventNames {
@@ -52,14 +52,14 @@ func latencyForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 
 const eventSeparator = -1
 
-// histories are the latencies of events, by session.Event.
+// histories holds the latency history of each event, indexed by session.LatencyEvent.
 type histories [len(session.EventNames)]session.LatencyHistory
 
-// withSpikes gives then the latencies of all nodes as if they were one.
+// withClusterLatencies merges the latency histories of all nodes and passes the result to then.
 func withClusterLatencies(s *session.Session, r *session.LocalCall, then func(r *session.LocalCall, all *histories)) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its latencies are not known"))
+			r.Out.Error(errUnresponsive(unresponsive, "its latency data is unavailable"))
 			return
 		}
 		var all histories
@@ -94,7 +94,7 @@ func (all *histories) add(n []int64) {
 	}
 }
 
-// of returns the latencies of the event with this name, none if there is no such event.
+// byName returns the history of the named event, or an empty history if the event is unknown.
 func (all *histories) byName(name []byte) (h session.LatencyHistory) {
 	if e := slices.Index(session.EventNames[:], string(name)); e >= 0 {
 		h = all[e]
@@ -135,7 +135,7 @@ func latencyHistory(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// The size of LATENCY GRAPH, in characters.
+// graphWidth and graphHeight are the dimensions of LATENCY GRAPH, in characters.
 const graphWidth, graphHeight = 80, 4
 
 func latencyGraph(s *session.Session, r *session.LocalCall) {
@@ -150,7 +150,7 @@ func latencyGraph(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// drawSpikes draws a column for each spike, the lowest as one # and the highest as graphHeight of them.
+// drawSpikes draws one column per spike, scaled from a single # for the lowest to graphHeight for the highest.
 func drawSpikes(event string, h *session.LatencyHistory, now int64) []byte {
 	spikes := h.Spikes
 	low, high := spikes[0].Millis, spikes[0].Millis
@@ -170,7 +170,7 @@ func drawSpikes(event string, h *session.LatencyHistory, now int64) []byte {
 
 func latencyDoctor(s *session.Session, r *session.LocalCall) {
 	if s.Server.Limits.Load().Slow.SpikeMillis == 0 {
-		r.Out.Verbatim("txt", []byte("Latencies are not monitored. CONFIG SET latency-monitor-threshold <milliseconds> begins it.\n"))
+		r.Out.Verbatim("txt", []byte("Latency monitoring is disabled. Enable it with CONFIG SET latency-monitor-threshold <milliseconds>.\n"))
 		return
 	}
 	withClusterLatencies(s, r, func(r *session.LocalCall, all *histories) {
@@ -183,30 +183,30 @@ func latencyDoctor(s *session.Session, r *session.LocalCall) {
 			for _, s := range h.Spikes {
 				sum += s.Millis
 			}
-			text = fmt.Appendf(text, "%s: %d latency spikes (average %dms), the worst ever %dms. %s\n",
+			text = fmt.Appendf(text, "%s: %d latency spikes (average %dms), all-time maximum %dms. %s\n",
 				session.EventNames[e], len(h.Spikes), sum/int64(len(h.Spikes)), h.Worst, latencyAdvice[e])
 		}
 		if text == nil {
-			text = []byte("Nothing was slower than latency-monitor-threshold.\n")
+			text = []byte("No event has exceeded latency-monitor-threshold.\n")
 		}
 		r.Out.Verbatim("txt", text)
 	})
 }
 
-// latencyAdvice says what to do about slow events.
+// latencyAdvice holds the advice that LATENCY DOCTOR gives for each event.
 var latencyAdvice = [...]string{
-	session.CommandEvent:       "SLOWLOG GET shows which commands took long; with locks, waits and the way to other nodes.",
-	session.EvictionCycleEvent: "maxmemory-eviction-tenacity says how long keys are evicted before a command.",
-	session.EvictionDelEvent:   "Large values take long to free.",
+	session.CommandEvent:       "Use SLOWLOG GET to find the slow commands. Times include lock waits and round trips to other nodes.",
+	session.EvictionCycleEvent: "maxmemory-eviction-tenacity controls how long eviction may run before a command.",
+	session.EvictionDelEvent:   "Large values are slow to free.",
 }
 
-// latencyReset replies how many events had latencies.
+// latencyReset implements LATENCY RESET. It replies with the number of events whose history was cleared.
 func latencyReset(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		n := resetLatency(s.Server, r.Args)
 		a.Each(func(_ topology.MemberNumber, v reply.Value) { n = max(n, v.Int) })
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its latencies are still there"))
+			r.Out.Error(errUnresponsive(unresponsive, "its latency data may not have been reset"))
 			return
 		}
 		r.Out.Int(n)

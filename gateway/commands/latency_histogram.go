@@ -12,11 +12,11 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// latencyHistogram adds up the histograms of all nodes.
+// latencyHistogram implements LATENCY HISTOGRAM by summing the histograms of all nodes.
 func latencyHistogram(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its latencies are not known"))
+			r.Out.Error(errUnresponsive(unresponsive, "its latency data is unavailable"))
 			return
 		}
 		all := map[string]*session.Histogram{}
@@ -44,7 +44,7 @@ func latencyHistogram(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// latencyHistogramHere answers with the name of each command, and behind it pairs of bucket and count.
+// latencyHistogramForPeer replies with the name of each command, followed by pairs of bucket index and count.
 func latencyHistogramForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	var body reply.Writer
 	n := 0
@@ -63,7 +63,7 @@ func latencyHistogramForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Raw(body.Buf)
 }
 
-// addHistograms adds what another node has answered.
+// addHistograms merges a peer's response into all.
 func addHistograms(all map[string]*session.Histogram, response []byte) {
 	var h *session.Histogram
 	bucket := int64(-1)
@@ -86,8 +86,8 @@ func addHistograms(all map[string]*session.Histogram, response []byte) {
 	})
 }
 
-// namedCommands returns the commands with these names, and the subcommands of each; all, if there are no names.
-// Each command is listed once, so the result is never longer than the table.
+// namedCommands returns the named commands and their subcommands, or all commands if names is empty. Each command is
+// listed once, so the result is never longer than the table.
 func namedCommands(table *command.Table, names [][]byte) (list []*command.Info) {
 	if len(names) == 0 {
 		return append(list, table.All()...)
@@ -107,10 +107,10 @@ func namedCommands(table *command.Table, names [][]byte) (list []*command.Info) 
 	return list
 }
 
-// writeHistogram writes how many calls there were, and how many took at most a microsecond, two, four … As in Redis a longer
-// time than a second counts as that, and each bound is a little larger than a power of two.
+// writeHistogram writes the number of calls, followed by cumulative counts for bounds of 1, 2, 4, ... microseconds. As
+// in Redis, latencies above one second count as one second, and each bound is slightly larger than a power of two.
 func writeHistogram(w *reply.Writer, h *session.Histogram) {
-	const maxNanos = 1 << 30 // ns
+	const maxNanos = 1 << 30 // about one second
 	var bounds, counts []int64
 	sum, counted := int64(0), int64(0)
 	for i, n := range h {
@@ -133,7 +133,7 @@ func writeHistogram(w *reply.Writer, h *session.Histogram) {
 	}
 }
 
-// latencystatsSection has the percentiles that latency-tracking-info-percentiles names.
+// latencystatsSection reports the percentiles listed in latency-tracking-info-percentiles.
 func latencystatsSection(w *infoReport) {
 	if !w.srv.Limits.Load().Slow.Tracking {
 		return
@@ -145,7 +145,7 @@ func latencystatsSection(w *infoReport) {
 		}
 		values := make([]string, len(names))
 		for i, name := range names {
-			p, _ := strconv.ParseFloat(name, 64) // CONFIG SET has checked it
+			p, _ := strconv.ParseFloat(name, 64) // already validated by CONFIG SET
 			values[i] = fmt.Sprintf("p%s=%.3f", name, float64(c.Latency.Quantile(p/100))/float64(time.Microsecond))
 		}
 		w.field("latency_percentiles_usec_"+c.Info.FullName, strings.Join(values, ","))

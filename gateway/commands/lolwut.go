@@ -15,7 +15,7 @@ var lolwutSpec = command.Spec{
 	Number:  395,
 	Group:   command.GroupServer,
 	Since:   "5.0.0",
-	Summary: "A piece of computer art, and the version",
+	Summary: "Draws a generated picture and prints the version",
 	Arity:   -1,
 	Flags:   command.ReadOnly | command.Fast,
 	Route:   command.RouteLocal,
@@ -24,10 +24,11 @@ var lolwutSpec = command.Spec{
 	},
 }
 
-// The size of the picture, in characters.
+// pictureWidth and pictureHeight are the dimensions of the picture, in characters.
 const pictureWidth, pictureHeight = 66, 16
 
-// lolwut draws Rule 30, a cellular automaton: each cell becomes what it and its neighbours make of it.
+// lolwut draws the Rule 30 cellular automaton, in which each cell's next state depends on the cell and its two
+// neighbours.
 func lolwut(_ *session.Session, r *session.LocalCall) {
 	if len(r.Args) > 2 && argIs(r, 1, "version") {
 		if _, ok := intArg(r, 2, reply.ErrNotInteger); !ok {
@@ -46,6 +47,6 @@ func lolwut(_ *session.Session, r *session.LocalCall) {
 		text.WriteByte('\n')
 		cells = next
 	}
-	text.WriteString("\nStephen Wolfram - Rule 30, 1983. Troupe ver. " + version.Number + ", as Redis ver. " + RedisVersion + "\n")
+	text.WriteString("\nStephen Wolfram - Rule 30, 1983. Troupe ver. " + version.Number + ", compatible with Redis ver. " + RedisVersion + "\n")
 	r.Out.Verbatim("txt", []byte(text.String()))
 }

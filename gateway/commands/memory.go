@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// memory is what a node has in use, in bytes. used is the sum of its shards, its replicas and its overhead.
+// memoryUsage is a node's memory usage in bytes. used is the sum of its shards, its replicas and its overhead.
 type memoryUsage struct {
 	replicas, used, peak, resident int64
 	overhead                       session.Overhead
@@ -26,12 +26,12 @@ func (w *infoReport) memory() memoryUsage {
 	return m
 }
 
-// active is the memory in use with what fragmentation takes.
+// active returns the memory in use, including fragmentation.
 func (m *memoryUsage) active(w *infoReport) int64 {
 	return m.used - w.nodeStats.Used + w.nodeStats.Resident
 }
 
-// statsWord in place of a key tells the programs of INFO that MEMORY STATS is wanted.
+// memoryStatsArg, passed as argument 0, makes the INFO programs produce the output of MEMORY STATS.
 const memoryStatsArg = "stats"
 
 func memoryStats(s *session.Session, r *session.LocalCall) {
@@ -43,7 +43,8 @@ func memoryStats(s *session.Session, r *session.LocalCall) {
 	r.Delegate(s, &saga.Call{Cmd: cmd, Args: args, DB: *r.DB})
 }
 
-// memoryStats has Redis's fields; what Troupe does not have takes nothing.
+// writeMemoryStats writes the reply to MEMORY STATS. It has the same fields as in Redis, and those that do not apply to
+// Troupe are zero.
 func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 	m, keys := w.memory(), int64(0)
 	for _, db := range w.nodeStats.DBs {
@@ -81,7 +82,7 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 			out.Map(3)
 			for i, name := range []string{"main", "expires", "slot-to-keys"} {
 				out.BulkString("overhead.hashtable." + name)
-				out.Int([]int64{v.Keys * data.TableBytes, 0, 0}[i]) // one table has all three
+				out.Int([]int64{v.Keys * data.TableBytes, 0, 0}[i]) // a single table serves all three purposes
 			}
 		case float64:
 			out.Double(v)
@@ -89,12 +90,13 @@ func (w *infoReport) writeMemoryStats(out *reply.Writer) {
 	}
 }
 
-// Bounds of what MEMORY DOCTOR calls wrong.
+// These are the thresholds that MEMORY DOCTOR uses.
 const (
-	doctorMinMemory       = 5 << 20 // in use: then nothing can be said
-	doctorMaxRatio        = 1.5     // the peak to what is in use, and what is resident to that
-	doctorMaxClientBuffer = 1 << 20 // of one client
-	// programMemory is about what the program and Go's runtime keep resident. It is not part of used_memory.
+	doctorMinMemory       = 5 << 20 // below this usage, no diagnosis is made
+	doctorMaxRatio        = 1.5     // limit for peak/used and resident/used
+	doctorMaxClientBuffer = 1 << 20 // limit for the buffers of one client
+	// runtimeResidentBytes is the approximate resident size of the executable and the Go runtime. It is not part of
+	// used_memory.
 	runtimeResidentBytes = 64 << 20
 )
 
@@ -105,24 +107,24 @@ func memoryDoctor(s *session.Session, r *session.LocalCall) {
 	unread, unsent := samples.Buffers()
 	var found []string
 	if float64(peak) > doctorMaxRatio*float64(used) {
-		found = append(found, "Peak memory: "+humanBytes(peak)+" were in use once, "+humanBytes(used)+" are now. What is free is used again or given back by and by; MEMORY PURGE does it at once.")
+		found = append(found, "Peak memory: "+humanBytes(peak)+" at its highest, and "+humanBytes(used)+" now. Free memory is reused or returned to the system gradually; run MEMORY PURGE to return it immediately.")
 	}
 	if float64(resident-runtimeResidentBytes) > doctorMaxRatio*float64(used) {
-		found = append(found, "Resident memory: the process has "+humanBytes(resident)+" from the system, and "+humanBytes(used)+" are in use. MEMORY PURGE gives back what is free.")
+		found = append(found, "Resident memory: the process occupies "+humanBytes(resident)+", but only "+humanBytes(used)+" is in use. Run MEMORY PURGE to return free memory to the system.")
 	}
 	if max(unread, unsent) > doctorMaxClientBuffer {
-		found = append(found, "Client buffers: one client has "+humanBytes(max(unread, unsent))+" unread or unsent. CLIENT LIST shows which.")
+		found = append(found, "Client buffers: one client has "+humanBytes(max(unread, unsent))+" of unread input or unsent output. Run CLIENT LIST to identify it.")
 	}
 	if counted := s.Server.Env.Memory.Used(); limit > 0 && counted > limit/10*9 {
-		found = append(found, "Limit: data takes "+humanBytes(counted)+" of maxmemory "+humanBytes(limit)+
-			". Above it, keys are evicted or writes are refused, depending on maxmemory-policy.")
+		found = append(found, "Limit: data uses "+humanBytes(counted)+" of maxmemory "+humanBytes(limit)+
+			". Above the limit, keys are evicted or writes are rejected, depending on maxmemory-policy.")
 	}
-	text := "No problem was found with this node's memory.\n"
+	text := "No memory problems were found on this node.\n"
 	switch {
 	case used < doctorMinMemory:
-		text = "This node is empty or uses very little memory: nothing can be said of it.\n"
+		text = "This node is empty or uses very little memory, so no diagnosis is possible.\n"
 	case len(found) > 0:
-		text = "Found with this node's memory:\n\n * " + strings.Join(found, "\n * ") + "\n"
+		text = "Memory problems found on this node:\n\n * " + strings.Join(found, "\n * ") + "\n"
 	}
 	r.Out.Verbatim("txt", []byte(text))
 }
@@ -142,7 +144,8 @@ func memoryMallocStats(_ *session.Session, r *session.LocalCall) {
 	r.Out.Verbatim("txt", text)
 }
 
-// memoryPurge takes tens of milliseconds on a large heap, so it does not keep the event loop.
+// memoryPurge implements MEMORY PURGE. Purging takes tens of milliseconds on a large heap, so it runs off the event
+// loop unless it is part of a transaction.
 func memoryPurge(s *session.Session, r *session.LocalCall) {
 	if r.Tx != nil {
 		godebug.FreeOSMemory()
@@ -157,7 +160,7 @@ func memoryPurge(s *session.Session, r *session.LocalCall) {
 			}()
 		}, func(r *session.LocalCall, _ any) {
 			if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-				r.Out.Error(errUnresponsive(unresponsive, "it may keep free memory"))
+				r.Out.Error(errUnresponsive(unresponsive, "its free memory may not have been released"))
 				return
 			}
 			r.Out.OK()

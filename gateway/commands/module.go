@@ -11,7 +11,7 @@ var moduleSpec = command.Spec{
 	Number:     392,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "Modules, of which there are none",
+	Summary:    "Provided for compatibility; modules are not supported",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -29,7 +29,7 @@ var moduleHelpSpec = command.Spec{
 	Number:     393,
 	Group:      command.GroupServer,
 	Since:      "5.0.0",
-	Summary:    "What MODULE can do",
+	Summary:    "Describes the MODULE subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -41,8 +41,8 @@ var moduleListSpec = command.Spec{
 	Number:     394,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "The modules that are loaded",
-	Complexity: "O(N), N the modules",
+	Summary:    "Lists the loaded modules; the list is always empty",
+	Complexity: "O(N), where N is the number of modules",
 	Arity:      2,
 	Flags:      command.Admin | command.NoScript,
 	Tips:       []string{"nondeterministic_output_order"},
@@ -54,7 +54,7 @@ var moduleLoadSpec = command.Spec{
 	Number:     518,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "Refused: no node can load a module",
+	Summary:    "Not supported: Troupe cannot load modules",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
@@ -70,7 +70,7 @@ var moduleLoadexSpec = command.Spec{
 	Number:     519,
 	Group:      command.GroupServer,
 	Since:      "7.0.0",
-	Summary:    "Refused: no node can load a module",
+	Summary:    "Not supported: Troupe cannot load modules",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
@@ -92,7 +92,7 @@ var moduleUnloadSpec = command.Spec{
 	Number:     520,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "Refused: no module is loaded",
+	Summary:    "Not supported: Troupe cannot load modules",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
@@ -102,13 +102,12 @@ var moduleUnloadSpec = command.Spec{
 	},
 }
 
-// errNoModules begins as the error of a Redis does whose enable-module-command is no.
-const errNoModules reply.Error = "ERR MODULE command not allowed. Troupe cannot run modules, which are made for the inside of " +
-	"redis-server; FUNCTION LOAD takes code in Lua."
+// errNoModules starts with the same text as the Redis error for enable-module-command no.
+const errNoModules reply.Error = "ERR MODULE command not allowed. Troupe cannot run modules, because they depend on Redis internals; use FUNCTION LOAD to add Lua code."
 
 var moduleHelpLines = []string{
 	"LIST",
-	"    The modules that are loaded. There are none: no node can load one.",
+	"    Lists the loaded modules. The list is always empty, because Troupe cannot load modules.",
 }
 
 func moduleHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, moduleHelpLines) }

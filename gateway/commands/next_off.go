@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// laterCommands and laterPrograms are those of a later version, see next_on.go.
+// laterCommands and laterPrograms are empty unless the build tag "next" is set.
 var (
 	laterCommands []session.Command
 	laterPrograms []saga.Command

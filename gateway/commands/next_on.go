@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// What a build with the tag "next" has more, see shard/next_on.go.
+// These commands exist only in builds with the tag "next", which simulate a later version.
 var (
 	laterCommands = []session.Command{{Spec: &nextNodesRow, Run: nextNodes, ForPeer: nextNodesHere}}
 	laterPrograms = []saga.Command{{Spec: &nextMsetRow, Run: nextMset}, {Spec: &nextCountRow, Run: nextCount}}
@@ -32,7 +32,7 @@ var (
 	}
 )
 
-// nextMset sets one key after the other.
+// nextMset sets the keys one at a time.
 func nextMset(t *saga.Tx) {
 	for i := 1; i+1 < len(t.Args); i += 2 {
 		t.DoOne(t.Find("nextset"), t.Args[0], t.Args[i], t.Args[i+1])
@@ -40,7 +40,7 @@ func nextMset(t *saga.Tx) {
 	t.Out.OK()
 }
 
-// nextCount has each shard count itself.
+// nextCount runs a step on every shard and replies with the number of shards.
 func nextCount(t *saga.Tx) {
 	steps := t.Steps(t.Shards())
 	for i := range steps {
@@ -50,7 +50,7 @@ func nextCount(t *saga.Tx) {
 	t.Out.Int(int64(len(steps)))
 }
 
-// nextNodes has each node count itself.
+// nextNodes queries every node and replies with the number of nodes.
 func nextNodes(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) { r.Out.Int(1 + a.Sum()) })
 }

@@ -11,7 +11,7 @@ var pingSpec = command.Spec{
 	Number:     153,
 	Group:      command.GroupConnection,
 	Since:      "1.0.0",
-	Summary:    "Answers, so that one knows the server is there",
+	Summary:    "Checks that the server is responding",
 	Complexity: "O(1)",
 	Arity:      -1,
 	Flags:      command.Fast | command.WhileSubscribed | command.Sessionless,
@@ -23,7 +23,7 @@ var pingSpec = command.Spec{
 	},
 }
 
-// ping answers a RESP2 client that is subscribed in the form of a message.
+// ping implements PING. A subscribed RESP2 client receives the reply in the format of a pub/sub message.
 func ping(s *session.Session, r *session.LocalCall) {
 	if len(r.Args) > 2 {
 		r.Out.Error(reply.WrongArity("ping"))

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// expectMode checks what a node says of itself at a port.
+// expectMode checks that a port reports itself as being in cluster mode or standalone mode.
 func expectMode(t *testing.T, at *net.TCPAddr, cluster bool) {
 	t.Helper()
 	enabled, mode, confirmed := "0", "standalone", "no"
@@ -27,7 +27,7 @@ func expectMode(t *testing.T, at *net.TCPAddr, cluster bool) {
 	c.expect("CONFIG GET port", fmt.Sprintf(`["port" "%d"]`, at.Port))
 }
 
-// TestPorts: one port of a redis-server, one of a Redis Cluster.
+// The plain port acts as a standalone Redis server, and the cluster-mode port as a Redis Cluster node.
 func TestPorts(t *testing.T) {
 	g := startNode(t)
 	expectMode(t, g.Addr(), false)
@@ -35,13 +35,12 @@ func TestPorts(t *testing.T) {
 	dialAt(t, g.Addr()).expectInfo("troupe_cluster_mode_port", strconv.Itoa(g.ClusterModeAddr().Port))
 }
 
-// TestClusterEnabled: Redis's own directive makes the plain port one of a Redis Cluster,
-// so that a second one is opened only if it is asked for.
+// With cluster-enabled, the plain port is in cluster mode, and a second port is opened only if one is configured.
 func TestClusterEnabled(t *testing.T) {
 	g := startNode(t, func(c *server.Config) { c.ClusterEnabled = true })
 	expectMode(t, g.Addr(), true)
 	if g.ClusterModeAddr() != g.Addr() {
-		t.Errorf("another port, %v, beside %v", g.ClusterModeAddr(), g.Addr())
+		t.Errorf("a separate cluster-mode port %v was opened in addition to %v", g.ClusterModeAddr(), g.Addr())
 	}
 	free, err := freeport.Find(1)
 	if err != nil {
@@ -51,11 +50,11 @@ func TestClusterEnabled(t *testing.T) {
 	expectMode(t, g.Addr(), true)
 	expectMode(t, g.ClusterModeAddr(), true)
 	if g.ClusterModeAddr().Port != free[0] {
-		t.Errorf("at %v, not at port %d", g.ClusterModeAddr(), free[0])
+		t.Errorf("the cluster-mode address is %v, want port %d", g.ClusterModeAddr(), free[0])
 	}
 }
 
-// TestSlotsPortTaken: the error names the flag and the cure.
+// If the cluster-mode port is in use, the startup error names the flag to change.
 func TestClusterModePortInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -67,14 +66,14 @@ func TestClusterModePortInUse(t *testing.T) {
 	g, err := server.Start(cfg)
 	if err == nil {
 		g.Stop()
-		t.Fatal("it has started")
+		t.Fatal("the node started although its cluster-mode port is in use")
 	}
-	if want := fmt.Sprintf("--cluster-mode-port %d: this port is taken", cfg.ClusterModePort); !strings.Contains(err.Error(), want) {
-		t.Errorf("%v, want %s", err, want)
+	if want := fmt.Sprintf("--cluster-mode-port %d: port is already in use", cfg.ClusterModePort); !strings.Contains(err.Error(), want) {
+		t.Errorf("got error %v, want it to contain %s", err, want)
 	}
 }
 
-// TestPortsShareLimits: what holds for clients holds at both ports.
+// The password and maxclients apply across both client ports.
 func TestPortsShareLimits(t *testing.T) {
 	g := startNode(t, func(c *server.Config) { c.MaxClients, c.RequirePass = 2, "secret" })
 	plain, slots := dialAt(t, g.Addr()), dialAt(t, g.ClusterModeAddr())
@@ -83,11 +82,11 @@ func TestPortsShareLimits(t *testing.T) {
 		c.expect("AUTH secret", "+OK")
 	}
 	if list := plain.do("CLIENT LIST"); strings.Count(list, "id=") != 2 {
-		t.Errorf("not both clients: %s", list)
+		t.Errorf("CLIENT LIST does not show both clients: %s", list)
 	}
 	for _, at := range []net.Addr{g.Addr(), g.ClusterModeAddr()} {
 		if got := dialAt(t, at).read(); got != "-ERR max number of clients reached" {
-			t.Errorf("a third client at %v: %s", at, got)
+			t.Errorf("a third client at %v was not rejected: %s", at, got)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// words writes a line as a client does.
+// encodeCommand encodes a space-separated command as a RESP array.
 func encodeCommand(line string) string {
 	var b strings.Builder
 	list := strings.Fields(line)
@@ -22,15 +22,14 @@ func encodeCommand(line string) string {
 	return b.String()
 }
 
-// stream writes the pieces, then something to know the end by, and returns the bytes of
-// all replies before that.
+// stream writes the pieces, followed by an end marker, and returns the raw replies up to and including the marker's.
 func (c *client) stream(pieces []string) string {
 	c.t.Helper()
 	const mark = "$8\r\nthat_all\r\n"
-	go func() { // the node may not read all before it has written
+	go func() { // write concurrently, because the node may stop reading until its output is consumed
 		for _, p := range append(pieces, encodeCommand("DISCARD"), encodeCommand("CLIENT REPLY ON"), encodeCommand("ECHO that_all")) {
 			if _, err := io.WriteString(c.c, p); err != nil {
-				return // the reader says so
+				return // the reader reports the failure
 			}
 		}
 	}()
@@ -40,15 +39,14 @@ func (c *client) stream(pieces []string) string {
 		c.c.SetReadDeadline(time.Now().Add(testTimeout))
 		n, err := c.r.Read(buf)
 		if err != nil {
-			c.t.Fatalf("%v after %q", err, got)
+			c.t.Fatalf("%v after reading %q", err, got)
 		}
 		got = append(got, buf[:n]...)
 	}
 	return string(got)
 }
 
-// TestPrefetchIsNotSeen: a client whose commands are prefetched for gets the replies of one
-// whose are not, whatever it sends and however that arrives.
+// Prefetching does not change the replies, regardless of the commands and of how the input is split.
 func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 	plain := dial(t, startNode(t, func(cfg *server.Config) { cfg.ColdKeys = 0 }))
 	fetched := dial(t, startNode(t, func(cfg *server.Config) { cfg.ColdKeys = -1 }))
@@ -63,7 +61,7 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 		for range rapid.IntRange(1, 60).Draw(t, "commands") {
 			line := strings.ReplaceAll(rapid.SampledFrom(lines).Draw(t, "line"), "KEY", fmt.Sprint("k", rapid.IntRange(0, 9).Draw(t, "key")))
 			if rapid.IntRange(0, 9).Draw(t, "form") == 0 && !strings.Contains(line, "'") {
-				keySlot.WriteString(line + "\r\n") // inline
+				keySlot.WriteString(line + "\r\n") // inline command format
 			} else {
 				keySlot.WriteString(encodeCommand(line))
 			}
@@ -77,16 +75,15 @@ func TestPrefetchDoesNotChangeReplies(t *testing.T) {
 			c.stream([]string{encodeCommand("RESET"), encodeCommand("FLUSHALL")})
 		}
 		if want, got := plain.stream(pieces), fetched.stream(pieces); got != want {
-			t.Fatalf("%q\nanswers %q\nwant    %q", pieces, got, want)
+			t.Fatalf("input %q\ngot  %q\nwant %q", pieces, got, want)
 		}
 	})
 }
 
-// TestPrefetchReadsAsItWasTold: what a command changes about how those behind it are
-// read holds for them.
+// When a command changes the parser's limits, the new limits apply to the following commands even with prefetching.
 func TestPrefetchHonorsParserLimitChanges(t *testing.T) {
 	c := dial(t, startNode(t, func(cfg *server.Config) { cfg.RequirePass = "sesame" }))
-	long := strings.Repeat("x", 20000) // more than who has not logged in may send
+	long := strings.Repeat("x", 20000) // exceeds the limit for unauthenticated clients
 	keySlot := encodeCommand("GET a") + encodeCommand("AUTH sesame") + encodeCommand("SET a "+long) + encodeCommand("STRLEN a") + encodeCommand("GET b") + encodeCommand("RESET") +
 		encodeCommand("GET a") + encodeCommand("SET a "+long)
 	if _, err := io.WriteString(c.c, keySlot); err != nil {
@@ -97,6 +94,6 @@ func TestPrefetchHonorsParserLimitChanges(t *testing.T) {
 	const refused = "-NOAUTH Authentication required.\r\n"
 	want := refused + "+OK\r\n+OK\r\n:20000\r\n$-1\r\n+RESET\r\n" + refused + "-ERR Protocol error: unauthenticated bulk length\r\n"
 	if string(got) != want {
-		t.Errorf("answers %q, want %q; %v", got, want, err)
+		t.Errorf("got %q, want %q (error: %v)", got, want, err)
 	}
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/troupedb/troupe/gateway/gcpolicy"
 )
 
-// process is what the system tells of this process and its machine. It costs tens of
-// microseconds to ask, so what never changes is asked once, and the rest a few times a
-// second, as Redis does.
+// process provides information about this process and its machine. Querying the operating system costs tens of
+// microseconds, so constant values are read once, and the others at most a few times per second, as in Redis.
 var process = processInfo{
 	ID:          sync.OnceValue(os.Getpid),
 	Executable:  sync.OnceValue(executable),
@@ -21,24 +20,24 @@ var process = processInfo{
 
 type processInfo struct {
 	ID          func() int
-	Executable  func() string // "" where the system does not tell, as in Redis
-	SystemBytes func() int64  // the machine's memory, 0 where the system does not tell
+	Executable  func() string // returns "" if unknown, as in Redis
+	SystemBytes func() int64  // returns the machine's total memory, or 0 if unknown
 
 	mu   sync.Mutex
 	last processSample
 }
 
-// look is what was seen at a time.
+// processSample is one measurement of the process.
 type processSample struct {
 	at       time.Time
-	resident int64         // bytes of physical memory, 0 where the system does not tell
-	gcPause  time.Duration // the longest of a collection of garbage
+	resident int64         // bytes of physical memory, or 0 if unknown
+	gcPause  time.Duration // longest garbage collection pause
 }
 
-// lookAgainAfter is how old a look may be.
+// processSampleTTL is how long a processSample is cached.
 const processSampleTTL = time.Second / ticksPerSecond
 
-// Look returns a look that is young enough.
+// Sample returns a measurement that is no older than processSampleTTL.
 func (p *processInfo) Sample() processSample {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,7 +64,7 @@ func residentBytes() int64 {
 }
 
 func systemBytes() int64 {
-	text, err := os.ReadFile("/proc/meminfo") // begins with "MemTotal: <n> kB"
+	text, err := os.ReadFile("/proc/meminfo") // starts with "MemTotal: <n> kB"
 	if err != nil {
 		return 0
 	}

@@ -10,7 +10,7 @@ var quitSpec = command.Spec{
 	Number:     166,
 	Group:      command.GroupConnection,
 	Since:      "1.0.0",
-	Summary:    "Ends the connection",
+	Summary:    "Closes the connection",
 	Complexity: "O(1)",
 	Arity:      -1,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy | command.Immediate | command.WhileSubscribed,

@@ -10,7 +10,7 @@ var resetSpec = command.Spec{
 	Number:     172,
 	Group:      command.GroupConnection,
 	Since:      "6.2.0",
-	Summary:    "Brings the connection back to how it began",
+	Summary:    "Restores the connection to its initial state",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.NoAuth | command.AllowBusy | command.Immediate | command.WhileSubscribed,

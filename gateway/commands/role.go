@@ -14,16 +14,17 @@ import (
 	"github.com/troupedb/troupe/shard/storage/changelog"
 )
 
-// Every node is a master, of the keys that it has. Its replicas are the nodes that have a copy of these, of all of them and
-// up to date: a write is answered once they all have it. They are masters, too, and answer for all keys. Redis servers that
-// follow the cluster are replicas of the node that they are connected to. While the cluster follows a Redis, all nodes are replicas.
+// In the terms of the Redis protocol, every node is the master of its own shards. Its replicas are the nodes that hold
+// an up-to-date replica of all of those shards, and a write is acknowledged once all of them have it. Those nodes are
+// masters too, and accept commands for any key. A downstream Redis server is reported as a replica of the node that it
+// is connected to. While the cluster imports from an upstream server, all nodes report themselves as replicas.
 
 var roleSpec = command.Spec{
 	Name:       "role",
 	Number:     390,
 	Group:      command.GroupServer,
 	Since:      "2.8.12",
-	Summary:    "Whether the node is a master, and its replicas",
+	Summary:    "Returns the node's replication role and its replicas",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast,
@@ -36,7 +37,7 @@ var waitSpec = command.Spec{
 	Number:     391,
 	Group:      command.GroupGeneric,
 	Since:      "3.0.0",
-	Summary:    "How many replicas have the writes of this connection",
+	Summary:    "Waits until this connection's writes have reached a number of replicas",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.NoScript,
@@ -54,7 +55,7 @@ var waitAOFSpec = command.Spec{
 	Number:     480,
 	Group:      command.GroupGeneric,
 	Since:      "7.2.0",
-	Summary:    "On how many disks the writes of this connection survive a loss of power",
+	Summary:    "Waits until this connection's writes have been synced to a number of disks",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.NoScript,
@@ -100,8 +101,8 @@ func role(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// shownStream returns the ID and the offset of the first replica's stream: tools compare these with a replica's own. Without Redis
-// servers as replicas the offset is that of the node's log.
+// reportedStream returns the replication ID and offset of the first downstream server's stream, because tools compare
+// these with the values that the downstream server reports. If there is no downstream server, it returns logOffset.
 func reportedStream(downstream []session.DownstreamStatus, logOffset int64) (id string, offset int64) {
 	if len(downstream) == 0 {
 		return noReplID, logOffset
@@ -109,7 +110,7 @@ func reportedStream(downstream []session.DownstreamStatus, logOffset int64) (id 
 	return downstream[0].ID, downstream[0].Offset
 }
 
-// roleFields are the first fields of INFO's section Replication.
+// roleFields writes the role fields at the start of the Replication section of INFO.
 func roleFields(w *infoReport) {
 	l := w.srv.Limits.Load()
 	m := l.Upstream
@@ -123,16 +124,16 @@ func roleFields(w *infoReport) {
 	}
 	w.fields("role", "slave", "master_host", m.Host, "master_port", m.Port, "master_link_status", link,
 		"master_sync_in_progress", one[m.State == session.UpstreamLoading], "slave_repl_offset", w.srv.Importer.Offset(),
-		"slave_priority", 0, "slave_read_only", one[l.ReadOnly]) // priority 0: no Sentinel is to promote the cluster
+		"slave_priority", 0, "slave_read_only", one[l.ReadOnly]) // priority 0 stops Sentinel from promoting the cluster
 }
 
-// replicas returns the members that have a copy of all that this node has.
+// inSyncReplicas returns the members that hold an in-sync replica of all of this node's shards.
 func inSyncReplicas(s *session.Session) []*topology.Member {
 	d := s.Server.Env.Topology.Load()
 	return d.InSyncReplicas(d.Self)
 }
 
-// offsets returns how far a node's log is, and how far all replicas have it. Both are 0 if nobody needs the log.
+// logOffsets returns the last position and the commit position of a node's log. Both are 0 if the log is not in use.
 func logOffsets(l *changelog.Log) (last, committed int64) {
 	if l == nil {
 		return 0, 0
@@ -145,7 +146,8 @@ const (
 	errNegativeTimeout reply.Error = "ERR timeout is negative"
 )
 
-// milliseconds parses argument i as Redis does a timeout, or writes the error.
+// timeoutArg parses argument i as a timeout in milliseconds, as Redis does. On failure it writes an error and returns
+// false.
 func timeoutArg(r *session.LocalCall, i int) (int64, bool) {
 	ms, ok := num.ParseInt(r.Args[i])
 	switch {
@@ -159,9 +161,9 @@ func timeoutArg(r *session.LocalCall, i int) (int64, bool) {
 	return 0, false
 }
 
-// wait answers how many replicas have the writes of this connection, which all have that there are: their replies would not
-// be there else. At a port that stands for the whole cluster that is the least of any key. Redis servers that follow the
-// cluster at this node count when they have acknowledged.
+// wait implements WAIT. Every in-sync replica already has this connection's writes, because the writes would not have
+// been acknowledged otherwise. On a port that represents the whole cluster, the count is the minimum over all keys. A
+// downstream Redis server connected to this node is counted once it has acknowledged the writes.
 func wait(s *session.Session, r *session.LocalCall) {
 	wanted, ok := intArg(r, 1, reply.ErrNotInteger)
 	if !ok {
@@ -180,7 +182,7 @@ func wait(s *session.Session, r *session.LocalCall) {
 		return int64(d.FaultTolerance() + downstreamAcks())
 	}
 	r.WaitUntil(s, func() bool { return count() >= wanted }, time.Duration(ms)*time.Millisecond, func(r *session.LocalCall) {
-		s.Conn.AwaitCommit() // the replies may have been suppressed
+		s.Conn.AwaitCommit() // the writes' own replies may have been suppressed by CLIENT REPLY
 		r.Out.Int(count())
 	})
 }
@@ -191,7 +193,7 @@ const (
 	errNoAOF       reply.Error = "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
 )
 
-// durability parses what WAITAOF waits for, or writes the error.
+// parseWaitAOF parses the durability that WAITAOF waits for. On failure it writes an error and returns false.
 func parseWaitAOF(r *session.LocalCall) (wanted recovery.Durability, ok bool) {
 	local, localOK := num.ParseInt(r.Args[1])
 	numReplicas, replicasOK := num.ParseInt(r.Args[2])
@@ -208,8 +210,8 @@ func parseWaitAOF(r *session.LocalCall) (wanted recovery.Durability, ok bool) {
 	return wanted, false
 }
 
-// waitAOF answers whether the writes so far are durable at the owners of all keys, and at how many other nodes. It counts only what
-// it has seen to be so, which is nothing if it does not wait.
+// waitAOF implements WAITAOF. It reports whether the preceding writes are durable on the primaries of all keys, and on
+// how many replicas. It counts only durability that it has observed, so it reports none if it does not wait.
 func waitAOF(s *session.Session, r *session.LocalCall) {
 	wanted, ok := parseWaitAOF(r)
 	if !ok {

@@ -13,8 +13,8 @@ var saveSpec = command.Spec{
 	Number:     326,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Saves all keys in a file of this node, and replies when that is done",
-	Complexity: "O(N), N the keys of the cluster",
+	Summary:    "Saves all keys to a file on this node and replies when the save is complete",
+	Complexity: "O(N), where N is the number of keys in the cluster",
 	Arity:      1,
 	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti,
 	Route:      command.RouteLocal,
@@ -25,8 +25,8 @@ var bgsaveSpec = command.Spec{
 	Number:     327,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Begins to save all keys in a file of this node",
-	Complexity: "O(1), and O(N) in the background, N the keys of the cluster",
+	Summary:    "Saves all keys to a file on this node in the background",
+	Complexity: "O(1) plus O(N) in the background, where N is the number of keys in the cluster",
 	Arity:      -1,
 	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
 	Route:      command.RouteLocal,
@@ -43,7 +43,7 @@ var lastsaveSpec = command.Spec{
 	Number:     328,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "When all keys were saved last, in Unix seconds",
+	Summary:    "Returns the Unix time of the last successful save",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.Loading | command.Stale | command.Fast,
@@ -57,8 +57,8 @@ var bgrewriteaofSpec = command.Spec{
 	Number:     329,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Begins to shorten the log on this node's disk",
-	Complexity: "O(1), and O(N) in the background, N the keys of the node",
+	Summary:    "Compacts this node's on-disk log in the background",
+	Complexity: "O(1) plus O(N) in the background, where N is the number of keys on the node",
 	Arity:      1,
 	Flags:      command.Admin | command.NoScript | command.NoAsyncLoading,
 	Route:      command.RouteLocal,
@@ -69,7 +69,7 @@ const (
 	errRewriting reply.Error = "ERR Background append only file rewriting already in progress"
 )
 
-// save replies once all keys are saved. Other clients are served meanwhile.
+// save implements SAVE. It replies once all keys have been saved, and other clients are served in the meantime.
 func save(s *session.Session, r *session.LocalCall) {
 	r.Async(s, func(done func(any)) {
 		if !s.Server.Saver.Begin(func(err error) { done(err) }) {
@@ -82,13 +82,13 @@ func save(s *session.Session, r *session.LocalCall) {
 		case reply.Error:
 			r.Out.Error(err)
 		case error:
-			r.Out.Error(reply.Error("ERR the keys could not be saved: " + oneLine([]byte(err.Error()))))
+			r.Out.Error(reply.Error("ERR save failed: " + oneLine([]byte(err.Error()))))
 		}
 	})
 }
 
-// bgsave begins to save all keys. There is nothing here that SCHEDULE would have to wait for. In a transaction Redis
-// has other words for that.
+// bgsave implements BGSAVE. SCHEDULE has no effect, because a save never has to wait for other background work. As in
+// Redis, the reply is worded differently inside a transaction.
 func bgsave(s *session.Session, r *session.LocalCall) {
 	switch {
 	case len(r.Args) > 2 || len(r.Args) == 2 && !argIs(r, 1, "schedule"):
@@ -102,7 +102,7 @@ func bgsave(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// lastsave replies with the start of the node if the cluster has never saved its keys, as Redis does.
+// lastsave implements LASTSAVE. As in Redis, it replies with the node's start time if the cluster has never been saved.
 func lastsave(s *session.Session, r *session.LocalCall) { r.Out.Int(lastSaved(s.Server).Unix()) }
 
 func lastSaved(srv *session.Server) time.Time {

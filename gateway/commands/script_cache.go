@@ -14,12 +14,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Scripts are the cluster's: one that any node knows can be run at each. SCRIPT LOAD
-// and FLUSH reach all nodes before they answer, and the catalog, if it keeps scripts,
-// for those that come later.
+// The script cache is cluster-wide: a script that any node has cached can be run on every node. SCRIPT LOAD and SCRIPT
+// FLUSH reach all nodes before they reply. They also update the catalog, if it stores scripts, for nodes that join
+// later.
 
-// libraryWait is how long SCRIPT LOAD waits for the catalog, without which the script
-// is known to all nodes of today.
+// scriptStoreTimeout is how long SCRIPT LOAD waits for the catalog. After a timeout, the script is still sent to all
+// current nodes.
 const scriptStoreTimeout = 3 * time.Second
 
 func scriptExists(s *session.Session, r *session.LocalCall) {
@@ -38,7 +38,7 @@ func scriptExists(s *session.Session, r *session.LocalCall) {
 			}
 		}
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" && slices.Contains(found, false) {
-			r.Out.Error(errUnresponsive(unresponsive, "its scripts are not known"))
+			r.Out.Error(errUnresponsive(unresponsive, "its script cache could not be checked"))
 			return
 		}
 		writeFlags(r.Out, found)
@@ -88,8 +88,9 @@ func scriptFlush(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// flushAll empties the caches of all nodes, once these know what the catalog's library
-// is since epoch: they would fill them from it.
+// flushScriptCaches empties the script cache on all nodes. It repeats the flush until every node has reached the
+// catalog epoch at which the stored scripts were removed, because a node that is behind could refill its cache from the
+// catalog.
 func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
 	if len(s.Server.Peers()) == 0 || r.Tx != nil {
 		s.Server.Env.Scripts.Flush()
@@ -105,14 +106,15 @@ func flushScriptCaches(s *session.Session, r *session.LocalCall, epoch uint64) {
 	r.QueryUntil(s, r.Args, flushed, func(r *session.LocalCall, a session.PeerReplies) {
 		s.Server.Env.Scripts.Flush()
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its scripts are not forgotten"))
+			r.Out.Error(errUnresponsive(unresponsive, "its script cache may not have been flushed"))
 			return
 		}
 		r.Out.OK()
 	})
 }
 
-// scriptFlushHere replies with the epoch that the node had before.
+// scriptFlushForPeer empties this node's script cache, and replies with the topology epoch that it read before doing
+// so.
 func scriptFlushForPeer(srv *session.Server, _ [][]byte, w *reply.Writer) {
 	w.Int(int64(srv.Env.Topology.Load().Epoch))
 	srv.Env.Scripts.Flush()
@@ -129,7 +131,8 @@ func loadScript(srv *session.Server, body []byte) (result loadResult) {
 	return result
 }
 
-// prepareScriptLoad returns the work of SCRIPT LOAD if it is too slow for an event loop.
+// prepareScriptLoad returns a function that loads the script if compiling it is too slow for an event loop, and nil
+// otherwise.
 func prepareScriptLoad(srv *session.Server, args [][]byte) func() any {
 	if !srv.Env.Scripts.CompilesSlowly(args[2]) {
 		return nil
@@ -149,16 +152,16 @@ func scriptLoad(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// warnedInMinute limits the warnings about scripts that the catalog does not store to one per minute.
+// lastWarningMinute limits the warnings about scripts that the catalog failed to store to one per minute.
 var lastWarningMinute atomic.Int64
 
-// distributeScript gives a script that this node has loaded to the catalog and the other nodes, and replies.
+// distributeScript sends a script that this node has loaded to the catalog and the other nodes, and then replies.
 func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResult) {
 	if loaded.err != nil {
 		r.Out.Error(clientError(s.Server, loaded.err))
 		return
 	}
-	// Nodes that do not answer find it when they are asked to run it.
+	// A node that does not respond fetches the script when it first needs to run it.
 	sendToPeers := func(r *session.LocalCall) {
 		r.QueryPeers(s, func(r *session.LocalCall, _ session.PeerReplies) { r.Out.BulkString(loaded.sha) })
 	}
@@ -175,21 +178,22 @@ func distributeScript(s *session.Session, r *session.LocalCall, loaded loadResul
 	load := func(ctx context.Context) error { return lib.LoadScript(ctx, body) }
 	runCatalogOp(s, r, scriptStoreTimeout, load, func(r *session.LocalCall, err error) {
 		if now := time.Now().Unix() / 60; err != nil && lastWarningMinute.Swap(now) != now {
-			slog.Warn("script not stored in the catalog; it is lost when all current nodes have restarted",
+			slog.Warn("script not stored in the catalog; it will be lost once all current nodes have restarted",
 				"sha1", loaded.sha, "error", err)
 		}
 		sendToPeers(r)
 	})
 }
 
-// scriptLoadHere keeps a script that another node has compiled. This node compiles it when it first runs it.
+// scriptLoadForPeer caches a script that a peer has compiled. This node compiles the script when it first runs it.
 func scriptLoadForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	scripts := srv.Env.Scripts
 	scripts.AddFromPeer(args[2], scripts.Generation(), true)
 	w.OK()
 }
 
-// inCatalog does something that waits for the catalog.
+// runCatalogOp pauses the client and runs do, which waits for the catalog, on a new goroutine with a timeout. It passes
+// the result to then on the session's event loop.
 func runCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duration, do func(context.Context) error,
 	then func(r *session.LocalCall, err error)) {
 	r.Async(s, func(done func(any)) {
@@ -204,12 +208,12 @@ func runCatalogOp(s *session.Session, r *session.LocalCall, timeout time.Duratio
 	})
 }
 
-// errSilent tells of nodes that are held to be up and do not answer.
+// errUnresponsive returns the error for nodes that are considered up but did not respond to a query.
 func errUnresponsive(names, consequence string) reply.Error {
 	return reply.Error("CLUSTERDOWN no answer from " + oneLine([]byte(names)) + ": " + consequence)
 }
 
-// numberOf reads an id that was checked before.
+// parseValidatedInt parses an integer that has already been validated.
 func parseValidatedInt(arg []byte) int64 {
 	n, _ := num.ParseInt(arg)
 	return n

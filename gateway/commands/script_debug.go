@@ -31,42 +31,42 @@ func scriptDebug(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// debugger is the shell of the debugger for one script, which runs on a goroutine of its own. The client waits while that
-// runs, and the goroutine while the client thinks.
+// debugger drives the debugging session of one script, which runs on its own goroutine. The two sides alternate: the
+// client waits while the script runs, and the script waits for the client's next command.
 type debugger struct {
-	syncMode     bool              // what the script changes is kept: SYNC
-	requests     chan debugRequest // nil: the script has not begun
-	disconnected atomic.Bool       // the client has
+	syncMode     bool              // SYNC mode: the script's changes are committed
+	requests     chan debugRequest // nil until the script has started
+	disconnected atomic.Bool       // the client has disconnected
 
-	// These are the goroutine's.
+	// These fields belong to the script's goroutine.
 	request debugRequest
 	calls   debugExecutor
 }
 
-// debugTurn is a command of the client.
+// debugRequest is a debugger command from the client.
 type debugRequest struct {
 	args   []string
-	submit func(*saga.Call, func()) // see session.Aside
-	done   func(any)                // takes a debugReply
+	submit func(*saga.Call, func()) // see session.Session.Submitter
+	done   func(any)                // receives a debugReply
 }
 
-// debugReply is what the client gets for a command.
+// debugReply is the reply to a debugger command.
 type debugReply struct {
 	lines  []string
-	result *reply.Writer // the script's own reply, nil: it has not ended
+	result *reply.Writer // the script's reply, or nil if the script has not finished
 }
 
-// Begun implements session.Debugger.
+// Started implements session.Debugger.
 func (d *debugger) Started() bool { return d.requests != nil }
 
-// End implements session.Debugger.
+// Close implements session.Debugger.
 func (d *debugger) Close() {
 	if !d.disconnected.Swap(true) && d.requests != nil {
 		close(d.requests)
 	}
 }
 
-// Take implements session.Debugger.
+// Handle implements session.Debugger.
 func (d *debugger) Handle(s *session.Session, r *session.LocalCall) {
 	s.Conn.CloseOnHangup = true
 	r.Async(s, func(done func(any)) {
@@ -94,10 +94,10 @@ func (d *debugger) Handle(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// errDebuggerGone ends a script whose client has gone.
-var errDebuggerDisconnected = errors.New("ERR the client has gone")
+// errDebuggerDisconnected aborts a script whose client has disconnected.
+var errDebuggerDisconnected = errors.New("ERR the client has disconnected")
 
-// run runs the script of an EVAL, and gives the client its reply.
+// run executes the script of an EVAL command and sends its result to the client.
 func (d *debugger) run(eval *saga.Call) {
 	c, out := &d.calls, eval.Out
 	c.req = script.Request{Body: eval.Args[1], Caller: c, Kill: &d.disconnected}

@@ -17,23 +17,23 @@ var debuggedSpec = command.Spec{
 	Name: "~debugged", Number: 601, Group: command.GroupScripting, Arity: 1, Flags: command.Internal, Route: command.RouteSaga,
 }
 
-// maxDebuggedBytes bounds the words and replies that a debugged script remembers of its commands.
+// maxDebuggedBytes limits the total size of the arguments and replies that are recorded for a debugged script.
 const maxDebuggedBytes = 64 << 20
 
 const (
-	errDebugHistoryFull reply.Error = "ERR The script calls more commands than the debugger can remember; nothing was done"
-	errDebugDiverged    reply.Error = "ERR The script had to give way to another command, and would not run the same way again; nothing was done"
+	errDebugHistoryFull reply.Error = "ERR The script called more commands than the debugger can record; no changes were made"
+	errDebugDiverged    reply.Error = "ERR The script was rolled back by a conflicting command and could not be replayed identically; no changes were made"
 
-	hintRepeated = "<hint> The script's writes are undone at each stop and repeated, and one had another result this time: " +
-		"it depends on time or chance, or on keys that others have changed. SCRIPT DEBUG SYNC repeats nothing."
+	hintRepeated = "<hint> The script's writes are rolled back and replayed at each stop, and one returned a different result this time. It depends on time, randomness or keys that another client has changed. SCRIPT DEBUG SYNC avoids these replays."
 )
 
-// debuggedCalls carries out the commands of a debugged script, in a saga that waits for them one by one.
+// debugExecutor executes the commands of a debugged script in a saga that receives them one at a time.
 //
-// Where Redis forks, the saga is undone at each stop, so that it holds no key while a person thinks; the next one begins
-// with the writes so far. With SYNC there is one saga, which is committed at the end.
+// In the mode in which Redis forks, the saga is rolled back at each stop so that no key stays locked while the user is
+// at the prompt. The next saga starts by replaying the writes made so far. In SYNC mode there is a single saga, which
+// commits at the end.
 //
-// The script's goroutine and the saga's use it in turns.
+// The script's goroutine and the saga's goroutine take turns using the executor.
 type debugExecutor struct {
 	*debugger
 	env  *saga.Env
@@ -42,12 +42,12 @@ type debugExecutor struct {
 	req  script.Request
 	log  script.Log
 
-	history  []debuggedCall // what a saga begins with
-	bytes    int            // of history
-	next     *debuggedCall  // what it does after that, nil: it ends
-	commit   bool           // when it ends
-	diverged bool           // a command of history has had another reply
-	saga     *debuggedSaga  // nil: none is under way
+	history  []debuggedCall // commands that each saga replays first
+	bytes    int            // size of history
+	next     *debuggedCall  // the command to run after the replay, or nil to end the saga
+	commit   bool           // commit the saga when it ends
+	diverged bool           // a replayed command returned a different reply
+	saga     *debuggedSaga  // nil if no saga is running
 }
 
 type debuggedCall struct {
@@ -55,7 +55,7 @@ type debuggedCall struct {
 	out  reply.Writer
 }
 
-// size returns about how many bytes the call takes.
+// size returns the approximate memory usage of the call, in bytes.
 func (c *debuggedCall) size() int {
 	const overhead = 32
 	n := overhead + len(c.out.Buf)
@@ -65,11 +65,11 @@ func (c *debuggedCall) size() int {
 	return n
 }
 
-// debuggedSaga is how the script and one of its sagas take turns.
+// debuggedSaga holds the channels through which the script and one of its sagas take turns.
 type debuggedSaga struct {
 	out     reply.Writer
-	proceed chan struct{} // the script has set next
-	served  chan bool     // the saga has carried that out; false: it has ended, and out says how
+	proceed chan struct{} // signals that the script has set next
+	served  chan bool     // true: next has run; false: the saga has ended with the result in out
 }
 
 // Call implements script.Caller.
@@ -91,8 +91,8 @@ func (c *debugExecutor) CheckACL(args [][]byte) (known, allowed bool) {
 	return saga.Allows(c.env.Table, c.user, args, new([]command.KeyPos))
 }
 
-// ask gives the saga its next command, or nil for its end, and waits. It begins one if there is none, and returns false if
-// that has ended.
+// sendToSaga passes the next command to the saga, or nil to end it, and waits for the result. It starts a saga if none
+// is running, and returns false if the saga has ended.
 func (c *debugExecutor) sendToSaga(call *debuggedCall) bool {
 	if c.next = call; c.saga != nil {
 		c.saga.proceed <- struct{}{}
@@ -104,7 +104,7 @@ func (c *debugExecutor) sendToSaga(call *debuggedCall) bool {
 	return <-s.served
 }
 
-// failure forgets the saga, which has ended, and returns why it has not committed, or nil.
+// takeSagaError clears the finished saga and returns the error that prevented it from committing, or nil.
 func (c *debugExecutor) takeSagaError() error {
 	v, _ := reply.Parse(c.saga.out.Buf)
 	switch c.saga = nil; {
@@ -116,7 +116,7 @@ func (c *debugExecutor) takeSagaError() error {
 	return errors.New(string(v.Bulk))
 }
 
-// undo undoes the saga, if there is one.
+// undo rolls back the running saga, if there is one.
 func (c *debugExecutor) undo() {
 	if c.saga != nil {
 		c.sendToSaga(nil)
@@ -124,7 +124,8 @@ func (c *debugExecutor) undo() {
 	}
 }
 
-// end ends the saga after the script, which was aborted if there is an error. It returns why nothing is kept that should be.
+// finish ends the saga after the script has returned. aborted is non-nil if the script was aborted. finish returns the
+// cause of the abort, or the error that prevented a required commit.
 func (c *debugExecutor) finish(aborted error) error {
 	if c.commit = aborted == nil && c.syncMode && !c.disconnected.Load(); !c.commit || c.saga == nil {
 		c.undo()
@@ -134,7 +135,8 @@ func (c *debugExecutor) finish(aborted error) error {
 	return c.takeSagaError()
 }
 
-// serveDebugged is the program of a debugged script's saga. Like any it may be stopped at a step, and run again.
+// debugSagaProgram is the saga program of a debugged script. Like any program, it may be interrupted at a step and
+// restarted.
 func debugSagaProgram(t *saga.Tx) {
 	c := &t.Call.Local.(*session.Session).Debugger.(*debugger).calls
 	s, proxy := c.saga, saga.NewProxy(t, &c.req)

@@ -7,13 +7,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// killer is SCRIPT KILL or FUNCTION KILL.
+// scriptKiller implements SCRIPT KILL and FUNCTION KILL.
 type scriptKiller struct{ kind saga.ScriptKind }
 
 var scriptKill, functionKill = scriptKiller{saga.EvalScript}, scriptKiller{saga.FunctionScript}
 
-// run ends the slow scripts of all nodes, or if none is slow, the one that
-// runs for the longest.
+// run kills the slow scripts on all nodes or, if no script is slow, the longest-running one.
 func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 	peers := s.Server.Peers()
 	if len(peers) == 0 || r.Tx != nil {
@@ -43,14 +42,14 @@ func (k scriptKiller) run(s *session.Session, r *session.LocalCall) {
 				k.writeReply(s, r, remote.running, remote.killed)
 			})
 		case running == 0 && s.Server.Unresponsive(a) != "":
-			r.Out.Error(errUnresponsive(s.Server.Unresponsive(a), "whether it runs scripts is not known"))
+			r.Out.Error(errUnresponsive(s.Server.Unresponsive(a), "it may be running a script"))
 		default:
 			k.writeReply(s, r, running, killed)
 		}
 	})
 }
 
-// alone ends scripts of this node.
+// killLocal kills scripts on this node only and writes the reply.
 func (k scriptKiller) killLocal(s *session.Session, r *session.LocalCall) {
 	running, killed := s.Server.Env.ScriptTracker.Kill(k.kind)
 	k.writeReply(s, r, running, killed)
@@ -69,7 +68,7 @@ func (k scriptKiller) writeReply(s *session.Session, r *session.LocalCall, runni
 	}
 }
 
-// What another node is asked to kill, and its answer.
+// killSlow and killOldest are the peer query arguments that select which scripts to kill.
 var killSlow, killOldest = []byte("slow"), []byte("oldest")
 
 type killResult struct {

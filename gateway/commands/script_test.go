@@ -17,12 +17,12 @@ const (
 	endless  = "while true do end"
 	busy     = "-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
 	notBusy  = "-NOTBUSY No scripts in execution right now."
-	internal = "-ERR internal error: the command failed and may have been carried out in part"
+	internal = "-ERR internal error: the command failed and may have been partially executed"
 )
 
 func oneShard(c *server.Config) { c.Shards, c.Loops = 1, 1 }
 
-// until sends a command again and again until its reply begins as wanted.
+// until repeats a command until its reply starts with want.
 func (c *client) until(line, want string) {
 	c.t.Helper()
 	for end := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
@@ -31,7 +31,7 @@ func (c *client) until(line, want string) {
 			return
 		}
 		if time.Now().After(end) {
-			c.t.Fatalf("%s: still %s, want %s", line, got, want)
+			c.t.Fatalf("%s: timed out with reply %s, want %s", line, got, want)
 		}
 	}
 }
@@ -39,14 +39,14 @@ func (c *client) until(line, want string) {
 func (c *client) expectKilled() {
 	c.t.Helper()
 	if got := c.read(); !strings.HasPrefix(got, "-ERR Script killed by user with SCRIPT KILL... script: ") {
-		c.t.Errorf("the killed script answered %s", got)
+		c.t.Errorf("the killed script replied %s", got)
 	}
 }
 
 const unkillable = "-UNKILLABLE Sorry the script already executed write commands against the dataset. "
 
-// writeForEver makes writer run a script that has written, and does not end. SCRIPT KILL
-// may come between its beginning and its write: then it begins anew.
+// startUnkillableScript makes writer run an endless script that has written. If SCRIPT KILL arrives before the script's
+// write, the script is started again.
 func (c *client) startUnkillableScript(writer *client) {
 	c.t.Helper()
 	begin := func() { writer.sendArgs("EVAL", "redis.call('set', 'x', '1') "+endless, "0") }
@@ -60,11 +60,10 @@ func (c *client) startUnkillableScript(writer *client) {
 			begin()
 		}
 	}
-	c.t.Fatal("no script has written")
+	c.t.Fatal("timed out waiting for the script to write")
 }
 
-// An endless script keeps nobody from being served, even where there is one event
-// loop and one shard.
+// An endless script does not block other clients, even with a single event loop and a single shard.
 func TestEndlessScript(t *testing.T) {
 	g := startNode(t, oneShard)
 	script, other := dial(t, g), dial(t, g)
@@ -120,7 +119,7 @@ func TestBusyReplies(t *testing.T) {
 	queued.expect("EXEC", "-ERR EXEC without MULTI")
 }
 
-// Scripts are killed whoever's they are; those that have written are not.
+// SCRIPT KILL kills the scripts of all clients, except for scripts that have written.
 func TestKillManyScripts(t *testing.T) {
 	g := startNode(t)
 	a, b, writer, other := dial(t, g), dial(t, g), dial(t, g), dial(t, g)
@@ -135,7 +134,7 @@ func TestKillManyScripts(t *testing.T) {
 			both <- struct{}{}
 		}()
 	}
-	for ended := 0; ended < 2; { // one may begin a little later
+	for ended := 0; ended < 2; { // one script may start slightly later
 		other.do("SCRIPT KILL")
 		select {
 		case <-both:
@@ -149,7 +148,7 @@ func TestKillManyScripts(t *testing.T) {
 	other.expect("SET y 1", "+OK")
 }
 
-// A node stops whatever its scripts do.
+// Stopping a node kills all of its scripts, including those that have written.
 func TestStopEndsScripts(t *testing.T) {
 	g := startNode(t)
 	c, other := dial(t, g), dial(t, g)
@@ -157,11 +156,11 @@ func TestStopEndsScripts(t *testing.T) {
 	g.Node.Env.ScriptTracker.KillAll()
 	c.expectKilled()
 	if n, _ := g.Node.Env.ScriptTracker.Kill(saga.EvalScript); n != 0 {
-		t.Errorf("%d scripts run on", n)
+		t.Errorf("%d scripts are still running", n)
 	}
 }
 
-// A DEBUG that looks into shards does so in a transaction by messages too.
+// A DEBUG subcommand that reads shards also works in a transaction that runs by messages.
 func TestDebugInSlowTransaction(t *testing.T) {
 	c := dial(t, startNode(t))
 	c.expect("MULTI", "+OK")
@@ -181,11 +180,11 @@ func TestRandomNumbersDiffer(t *testing.T) {
 		seen[c.read()] = true
 	}
 	if len(seen) != 20 {
-		t.Errorf("20 scripts drew %d different numbers: %v", len(seen), seen)
+		t.Errorf("20 scripts produced only %d distinct numbers: %v", len(seen), seen)
 	}
 }
 
-// stumbling starts a node with a local command that panics.
+// nodeWithPanickingCommand starts a node that has a local command, STUMBLE, which panics.
 func nodeWithPanickingCommand(t *testing.T) *server.Gateway {
 	t.Helper()
 	spec := command.Spec{Name: "stumble", Group: command.GroupConnection, Arity: -1, Route: command.RouteLocal}
@@ -216,29 +215,29 @@ func TestPanicFailsOnlyOneCommand(t *testing.T) {
 	c.expect("EXEC", "[+OK "+internal+` "2"]`)
 	c.sendArgs("EVAL", "return redis.pcall('stumble')", "0")
 	if got := c.read(); !strings.HasPrefix(got, internal) {
-		t.Errorf("in a script: %s", got)
+		t.Errorf("in an inline script: got %s", got)
 	}
 	c.sendArgs("EVAL", "for i = 1, 1000000 do end return redis.pcall('stumble')", "0")
 	if got := c.read(); !strings.HasPrefix(got, internal) {
-		t.Errorf("in a script by messages: %s", got)
+		t.Errorf("in a script that runs by messages: got %s", got)
 	}
 	if n := g.Server.Stats.Recovered.Load(); n != 5 {
-		t.Errorf("%d panics were counted, want 5", n)
+		t.Errorf("counted %d panics, want 5", n)
 	}
 }
 
-// TestScriptsAskForMemory: a script is refused what needs memory, but not in the
-// middle of its writes.
+// When the node is out of memory, a script's commands that need memory are rejected, unless the script has already
+// written.
 func TestScriptsRespectMaxMemory(t *testing.T) {
 	c := dial(t, startNode(t))
 	c.expect("CONFIG SET maxmemory 1", "+OK")
 	const oom = "OOM command not allowed"
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		if strings.Contains(c.do("SET k v"), "OOM") {
-			break // memory has been sampled
+			break // memory usage has been sampled
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("the limit never held")
+			t.Fatal("maxmemory was never enforced")
 		}
 	}
 	for script, refused := range map[string]bool{

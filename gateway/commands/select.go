@@ -13,7 +13,7 @@ var selectSpec = command.Spec{
 	Number:     189,
 	Group:      command.GroupConnection,
 	Since:      "1.0.0",
-	Summary:    "Chooses this connection's database",
+	Summary:    "Selects the database for this connection",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale | command.Fast,

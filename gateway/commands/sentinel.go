@@ -12,15 +12,15 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Each node answers what clients ask a Sentinel. It names itself as the master, whatever name is asked for, and the other
-// nodes as Sentinels. So a client whose node is gone asks another one, and goes on there.
+// Every node responds to the queries that clients send to Redis Sentinel. It reports itself as the master under any
+// name, and the other nodes as Sentinels. A client whose node fails therefore asks another node and reconnects there.
 
 var sentinelSpec = command.Spec{
 	Name:       "sentinel",
 	Number:     522,
 	Group:      command.GroupServer,
 	Since:      "2.8.4",
-	Summary:    "Tells clients that are made for Redis Sentinel where to connect",
+	Summary:    "Tells Sentinel-aware clients where to connect",
 	Complexity: "O(1)",
 	Arity:      -2,
 	Flags:      command.NoScript | command.Stale,
@@ -33,25 +33,25 @@ var sentinelSpec = command.Spec{
 }
 
 const (
-	errNoQuorum   reply.Error = "NOQUORUM this node is not in touch with most of the cluster: ask another one"
-	errNoSentinel reply.Error = "ERR nodes watch each other, and need no Sentinel to be set up: see `troupe cluster status`"
+	errNoQuorum   reply.Error = "NOQUORUM This node has lost quorum; try another node"
+	errNoSentinel reply.Error = "ERR nodes monitor each other, so there is no Sentinel to configure: see `troupe cluster status`"
 )
 
 var sentinelHelpLines = []string{
 	"GET-MASTER-ADDR-BY-NAME <name>",
-	"    The address of this node, for any name: each node serves all keys.",
+	"    Returns the address of this node for any name, because every node serves all keys.",
 	"MASTER <name>",
-	"    This node.",
+	"    Describes this node.",
 	"MASTERS",
-	"    This node, under the name that the setting sentinel-master-name has.",
+	"    Describes this node, under the name set by sentinel-master-name.",
 	"REPLICAS <name>",
-	"    None, as all nodes are masters.",
+	"    Returns an empty list, because all nodes are masters.",
 	"SENTINELS <name>",
-	"    The other nodes.",
+	"    Lists the other nodes.",
 	"CKQUORUM <name>",
-	"    Whether this node is in touch with most of the cluster.",
+	"    Checks whether this node has quorum.",
 	"MYID",
-	"    The identity of this node.",
+	"    Returns the ID of this node.",
 }
 
 func sentinel(s *session.Session, r *session.LocalCall) {
@@ -103,7 +103,8 @@ func (v *clusterView) writeSentinels(s *session.Session, w *reply.Writer) {
 	}
 }
 
-// writeInstance describes a member as Sentinel does a server. more has pairs of name and value.
+// writeInstance describes a member in the format that Sentinel uses for a server. more holds additional pairs of name
+// and value.
 func writeInstance(s *session.Session, w *reply.Writer, m *topology.Member, name, flags string, more ...string) {
 	fields := append([]string{"name", name, "ip", advertisedHost(s, m), "port", strconv.Itoa(advertisedPort(s, m)), "runid", m.ID, "flags", flags}, more...)
 	w.Map(len(fields) / 2)

@@ -11,8 +11,8 @@ var shutdownSpec = command.Spec{
 	Number:     195,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Stops the node, after it has handed its data to the others, or saved it if there are none",
-	Complexity: "O(N) in the background, N the keys of the node; O(1) with NOW, or if there is no other node",
+	Summary:    "Stops the node after handing off its shards, or after saving its data if it is the only node",
+	Complexity: "O(N) in the background, where N is the number of keys on the node; O(1) with NOW or if there is no other node",
 	Arity:      -1,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale | command.NoMulti | command.AllowBusy,
 	Route:      command.RouteLocal,
@@ -34,10 +34,9 @@ const (
 	errNoShutdown reply.Error = "ERR No shutdown in progress."
 )
 
-// shutdown has the node hand its shards to the others and end, and with it the
-// connection, without a reply. If there are no others it saves the keys, as the settings say,
-// or SAVE or NOSAVE. NOW hands nothing over. Without FORCE a node that cannot hand everything
-// over, or save it, goes on.
+// shutdown implements SHUTDOWN. The node hands off its shards to other nodes and stops, which closes the connection
+// without a reply. If there is no other node, it saves its keys according to the settings, or to SAVE or NOSAVE. NOW
+// skips the handoff. If the handoff or the save fails, the node keeps running unless FORCE was given.
 func shutdown(s *session.Session, r *session.LocalCall) {
 	var abort bool
 	var o session.ShutdownOptions

@@ -15,7 +15,7 @@ var slowlogSpec = command.Spec{
 	Number:     381,
 	Group:      command.GroupServer,
 	Since:      "2.2.12",
-	Summary:    "The commands that took long",
+	Summary:    "Inspects the slow log",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -32,8 +32,8 @@ var slowlogGetSpec = command.Spec{
 	Number:     382,
 	Group:      command.GroupServer,
 	Since:      "2.2.12",
-	Summary:    "The latest commands that took long",
-	Complexity: "O(N), N the entries returned",
+	Summary:    "Returns the most recent slow log entries",
+	Complexity: "O(N), where N is the number of entries returned",
 	Arity:      -2,
 	Flags:      command.Admin | command.Loading | command.Stale,
 	Tips:       []string{"request_policy:all_nodes", "nondeterministic_output"},
@@ -52,7 +52,7 @@ var slowlogHelpSpec = command.Spec{
 	Number:     383,
 	Group:      command.GroupServer,
 	Since:      "6.2.0",
-	Summary:    "What SLOWLOG can do",
+	Summary:    "Describes the SLOWLOG subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -64,7 +64,7 @@ var slowlogLenSpec = command.Spec{
 	Number:     384,
 	Group:      command.GroupServer,
 	Since:      "2.2.12",
-	Summary:    "How many entries the log of slow commands has",
+	Summary:    "Returns the number of slow log entries",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Admin | command.Loading | command.Stale,
@@ -78,8 +78,8 @@ var slowlogResetSpec = command.Spec{
 	Number:     385,
 	Group:      command.GroupServer,
 	Since:      "2.2.12",
-	Summary:    "Empties the log of slow commands",
-	Complexity: "O(N), N the entries",
+	Summary:    "Clears the slow log",
+	Complexity: "O(N), where N is the number of entries",
 	Arity:      2,
 	Flags:      command.Admin | command.Loading | command.Stale,
 	Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
@@ -89,11 +89,11 @@ var slowlogResetSpec = command.Spec{
 
 var slowlogHelpLines = []string{
 	"GET [<count>]",
-	"    The latest entries, 10 if no count is given, all with -1. An entry has:",
-	"    its number, when the command began (Unix seconds), how long it took (microseconds),",
-	"    the command's words, the client's address, the client's name.",
+	"    Returns the most recent entries (default: 10; -1 returns all). Each entry consists of",
+	"    an ID, the start time (Unix seconds), the duration (microseconds),",
+	"    the command's arguments, the client's address and the client's name.",
 	"LEN",
-	"    How many entries there are.",
+	"    Returns the number of slow log entries.",
 	"RESET",
 	"    Removes all entries.",
 }
@@ -102,7 +102,7 @@ func slowlogHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, slowlo
 
 const errSlowCount reply.Error = "ERR count should be greater than or equal to -1"
 
-// slowCount is how many entries GET shows unasked.
+// defaultSlowlogCount is the number of entries that SLOWLOG GET returns by default.
 const defaultSlowlogCount = 10
 
 func slowlogGet(s *session.Session, r *session.LocalCall) {
@@ -120,7 +120,7 @@ func slowlogGet(s *session.Session, r *session.LocalCall) {
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its slow commands are not known"))
+			r.Out.Error(errUnresponsive(unresponsive, "its slow log is unavailable"))
 			return
 		}
 		list := s.Server.Metrics.SlowLog.Latest(n)
@@ -154,10 +154,10 @@ func writeSlowlogEntry(w *reply.Writer, c *session.SlowCommand) {
 	w.BulkString(c.Name)
 }
 
-// slowFields is how many values stand before the words of a command, see slowlogGetHere.
+// slowlogEntryFields is the number of values that precede the arguments of an entry. See slowlogGetForPeer.
 const slowlogEntryFields = 6
 
-// slowlogGetHere answers with one array: of each entry its fields and then its words.
+// slowlogGetForPeer replies with a flat array that contains the fields of each entry, followed by its arguments.
 func slowlogGetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	n := int64(defaultSlowlogCount)
 	if len(args) > 2 {
@@ -182,7 +182,7 @@ func slowlogGetForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	}
 }
 
-// readSlow reads another node's answer.
+// parseSlowlogEntries parses a response written by slowlogGetForPeer.
 func parseSlowlogEntries(response []byte) (list []session.SlowCommand) {
 	var values []reply.Value
 	reply.Elements(response, func(v reply.Value) { values = append(values, v) })
@@ -203,7 +203,7 @@ func parseSlowlogEntries(response []byte) (list []session.SlowCommand) {
 func slowlogLen(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its slow commands are not known"))
+			r.Out.Error(errUnresponsive(unresponsive, "its slow log is unavailable"))
 			return
 		}
 		r.Out.Int(int64(s.Server.Metrics.SlowLog.Len()) + a.Sum())
@@ -218,7 +218,7 @@ func slowlogReset(s *session.Session, r *session.LocalCall) {
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
 		s.Server.Metrics.SlowLog.Reset()
 		if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-			r.Out.Error(errUnresponsive(unresponsive, "its slow commands are still there"))
+			r.Out.Error(errUnresponsive(unresponsive, "its slow log may not have been reset"))
 			return
 		}
 		r.Out.OK()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// slowEntry is an entry of SLOWLOG GET with these words.
+// slowEntry returns a pattern that matches a SLOWLOG GET entry with the given arguments.
 func slowEntry(args string) string {
 	return `\[:\d+ :\d{10} :\d+ \[` + args + `\] "127.0.0.1:\d+" "me"\]`
 }
@@ -34,7 +34,7 @@ func TestSlowlogShowsArgs(t *testing.T) {
 	c.match("SLOWLOG GET 1", slowEntry(`"SET" "a" "1"`))
 }
 
-// A blocked command is logged once it is answered, without the time of its wait.
+// A blocking command is logged when it completes, and its duration excludes the time spent blocked.
 func TestSlowlogExcludesBlockedTime(t *testing.T) {
 	g := startNode(t)
 	c := dial(t, g)
@@ -45,7 +45,7 @@ func TestSlowlogExcludesBlockedTime(t *testing.T) {
 	c.match("SLOWLOG GET 1", `:\d{10} :\d{1,5} \["BLPOP" "l" "0.3"\]`)
 }
 
-// TestLatencyHistogram: calls count from their begin until their reply, but not while they are blocked.
+// LATENCY HISTOGRAM measures each call from its start until its reply, excluding the time spent blocked.
 func TestLatencyHistogram(t *testing.T) {
 	g := startNode(t)
 	c := dial(t, g)

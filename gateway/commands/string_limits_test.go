@@ -105,6 +105,6 @@ func TestDebugLogShortensItsMessage(t *testing.T) {
 	slog.SetDefault(slog.New(slog.NewTextHandler(file, nil)))
 	dial(t, startNode(t)).expect("DEBUG LOG "+strings.Repeat("x", 100_000), "+OK")
 	if text, err := os.ReadFile(file.Name()); err != nil || len(text) < 1024 || len(text) > 10_000 {
-		t.Errorf("the log has %d bytes (error %v)", len(text), err)
+		t.Errorf("the log has %d bytes (error: %v)", len(text), err)
 	}
 }

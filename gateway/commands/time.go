@@ -11,7 +11,7 @@ var timeSpec = command.Spec{
 	Number:     218,
 	Group:      command.GroupServer,
 	Since:      "2.6.0",
-	Summary:    "The server's clock",
+	Summary:    "Returns the server's current time",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.Loading | command.Stale | command.Fast | command.Sessionless,

@@ -20,7 +20,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// troupeCommands are what `troupe cluster` says to a node.
+// troupeCommands lists the TROUPE subcommands, which the `troupe cluster` CLI sends to a node.
 var troupeCommands = []session.Command{
 	{Spec: &troupeSpec},
 	{Spec: &troupeAcknowledgeLossSpec, Run: troupeAcknowledgeLoss},
@@ -41,7 +41,7 @@ var troupeSpec = command.Spec{
 	Number:     220,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "Shows and steers the cluster: what `troupe cluster` says to a node",
+	Summary:    "Inspects and administers the cluster; used by `troupe cluster`",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -59,8 +59,7 @@ var troupeSpec = command.Spec{
 	},
 }
 
-// troupeFlags are those of subcommands that wait for the catalog, which is no part
-// of a transaction.
+// troupeFlags holds the flags of the subcommands that wait for the catalog, which cannot take part in a transaction.
 const troupeFlags = command.Admin | command.NoScript | command.NoMulti | command.Stale
 
 var troupeDrainSpec = command.Spec{
@@ -68,8 +67,8 @@ var troupeDrainSpec = command.Spec{
 	Number:     221,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "Makes a node hand its shards over to the others",
-	Complexity: "O(1), and O(N) in the background, N the keys of the node",
+	Summary:    "Moves all shards off a node",
+	Complexity: "O(1) plus O(N) in the background, where N is the number of keys on the node",
 	Arity:      3,
 	Flags:      troupeFlags,
 	Route:      command.RouteLocal,
@@ -83,7 +82,7 @@ var troupeForgetSpec = command.Spec{
 	Number:     222,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "Removes a node that is down, and gives up the data that only it had",
+	Summary:    "Removes a node that is down and discards any data that only it held",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      troupeFlags,
@@ -99,7 +98,7 @@ var troupeHelpSpec = command.Spec{
 	Number:     223,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "What TROUPE can do",
+	Summary:    "Describes the TROUPE subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -111,8 +110,8 @@ var troupeMoveSpec = command.Spec{
 	Number:     224,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "Moves a shard to a node, while it serves",
-	Complexity: "O(1), and O(N) in the background, N the keys of the shard",
+	Summary:    "Moves a shard to another node while it continues to serve",
+	Complexity: "O(1) plus O(N) in the background, where N is the number of keys in the shard",
 	Arity:      4,
 	Flags:      troupeFlags,
 	Route:      command.RouteLocal,
@@ -127,8 +126,8 @@ var troupeRebalanceSpec = command.Spec{
 	Number:     225,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "Spreads the shards evenly over the nodes",
-	Complexity: "O(N), N the shards",
+	Summary:    "Spreads the shards evenly across the nodes",
+	Complexity: "O(N), where N is the number of shards",
 	Arity:      2,
 	Flags:      troupeFlags,
 	Route:      command.RouteLocal,
@@ -139,8 +138,8 @@ var troupeRecoverSpec = command.Spec{
 	Number:     226,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "Makes a cluster that has lost most of its nodes for good go on with the others",
-	Complexity: "O(N), N the shards",
+	Summary:    "Restarts the cluster from the surviving nodes after a permanent loss of quorum",
+	Complexity: "O(N), where N is the number of shards",
 	Arity:      -2,
 	Flags:      troupeFlags | command.Loading,
 	Route:      command.RouteLocal,
@@ -154,8 +153,8 @@ var troupeStatusSpec = command.Spec{
 	Number:     227,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "What is known of nodes, shards and moves, as JSON",
-	Complexity: "O(N), N the shards",
+	Summary:    "Returns the status of nodes, shards and moves as JSON",
+	Complexity: "O(N), where N is the number of shards",
 	Arity:      2,
 	Flags:      troupeFlags | command.Loading,
 	Tips:       []string{"nondeterministic_output"},
@@ -164,43 +163,42 @@ var troupeStatusSpec = command.Spec{
 
 var troupeHelpLines = []string{
 	"ACKNOWLEDGE-LOSS <id>",
-	"    Ends the reporting of the loss of data with this ID, and of all earlier ones. STATUS lists them.",
+	"    Acknowledges the data loss with this ID and all earlier ones, so that STATUS no longer reports them.",
 	"DRAIN <node>",
-	"    Makes a node hand its shards over to the others. It can be stopped then.",
+	"    Moves all shards off a node so that it can be stopped.",
 	"STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]",
-	"    What each node has done since then, for each second, 10 or 60 seconds, as JSON; how often each",
-	"    command was called since the node started; the lines of its log since then; which names take the memory.",
-	"    Hot keys are those since then, or up to UNTIL; they are kept for 10 minutes.",
+	"    Returns each node's statistics since <unix-time> as JSON, at a resolution of 1, 10 or 60 seconds.",
+	"    COMMANDS adds call counts since startup, LOG adds log lines, and NAMES adds memory use by key pattern.",
+	"    Hot keys are reported from <unix-time> to UNTIL (default: now) and are kept for 10 minutes.",
 	"REMOVE <node> [YES]",
-	"    Removes a node that is down. If keys are lost with it, YES says that this is meant.",
+	"    Removes a node that is down. YES is required if this would lose keys.",
 	"IMPORT INSPECT <url> | START <url> | STATUS | CHECK | SWITCH | STOP | FILES | DATA <bytes>",
-	"    The steps of `troupe import`; each answers how the import stands, as JSON. START and FILES remove all",
-	"    keys. After FILES, DATA brings the bytes of RDB files and AOFs, and none at their end.",
+	"    Runs a step of `troupe import` and returns the import status as JSON. START and FILES delete all keys.",
+	"    After FILES, send the contents of RDB and AOF files with DATA, and finish with an empty DATA.",
 	"MOVE <shard> <node>",
-	"    Moves a shard to a node, while it serves.",
+	"    Moves a shard to another node while it continues to serve.",
 	"REBALANCE",
-	"    Spreads the shards evenly over the nodes. Answers how many will move.",
+	"    Spreads the shards evenly across the nodes. Returns the number of shards that will move.",
 	"RECOVER [YES]",
-	"    Makes a cluster that has lost most of its nodes for good go on with the others.",
+	"    Restarts the cluster from the surviving nodes after a permanent loss of quorum.",
 	"STATUS",
-	"    What is known of nodes, shards and moves, as JSON.",
-	"A node is named by its name, its identity or the beginning of that, or host:port.",
+	"    Returns the status of nodes, shards and moves as JSON.",
+	"<node> is a node name, a node ID, a prefix of a node ID, or host:port.",
 }
 
 func troupeHelp(_ *session.Session, r *session.LocalCall) { writeHelp(r, troupeHelpLines) }
 
 const (
-	errIsolated reply.Error = "ERR this node is on its own: there is no other node that shards could move to. " +
-		"Restart it without --isolated, so that other nodes can join it"
-	errInTransaction reply.Error = "ERR this waits for the cluster's catalog, so it cannot be part of a transaction or script"
+	errIsolated      reply.Error = "ERR this node is isolated, so there is no other node to move shards to. Restart it without --isolated to let other nodes join"
+	errInTransaction reply.Error = "ERR this command waits for the cluster's catalog, so it cannot run in a transaction or script"
 )
 
-// catalogWait is how long a client waits for the catalog: longer than the election
-// of a leader takes.
+// catalogTimeout is how long a client waits for the catalog. It is long enough to cover a leader election.
 const catalogTimeout = 15 * time.Second
 
-// await answers with what ask returns, and lets the client wait until then. The reply is about the cluster, and does not wait
-// for the node's log: when the partners are gone that is never safe, and an operator must be answered just then.
+// replyAsync pauses the client, runs request on a new goroutine, and replies with its result. The reply concerns the
+// cluster, so it bypasses the output gate. When the replicas are down the node's log cannot commit, and that is exactly
+// when an operator needs a reply.
 func replyAsync(s *session.Session, r *session.LocalCall, request func(context.Context) (func(*reply.Writer), error)) {
 	if r.Tx != nil {
 		r.Out.Error(errInTransaction)
@@ -221,20 +219,19 @@ func replyAsync(s *session.Session, r *session.LocalCall, request func(context.C
 	}()
 }
 
-// plain is an error as a client is to read it.
+// clientError converts err to an error reply.
 func clientError(srv *session.Server, err error) reply.Error {
 	var known reply.Error
 	switch {
 	case errors.As(err, &known):
 		return srv.Suggest(known)
 	case errors.Is(err, context.DeadlineExceeded):
-		return srv.Suggest("TRYAGAIN the cluster's catalog has not answered in time: more than half of its voters may be unreachable, " +
-			"see `troupe cluster status`. What was asked for may still be done.")
+		return srv.Suggest("TRYAGAIN the cluster's catalog did not respond in time and may have lost quorum: see `troupe cluster status`. The request may still take effect.")
 	}
 	return srv.Suggest(reply.Error("ERR " + oneLine([]byte(err.Error()))))
 }
 
-// change asks the cluster for something that it answers with OK.
+// runClusterChange runs a cluster operation and replies with OK if it succeeds.
 func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.Context, session.Cluster) error) {
 	c := s.Server.Cluster
 	if c == nil {
@@ -246,7 +243,8 @@ func runClusterChange(s *session.Session, r *session.LocalCall, do func(context.
 	})
 }
 
-// named finds the member that argument i names, or writes the error.
+// memberFromArg returns the member that argument i identifies. If there is no unique match, it writes an error and
+// returns nil.
 func (v *clusterView) memberFromArg(r *session.LocalCall, i int) *topology.Member {
 	m := v.resolve(r.Args[i])
 	if m == nil {
@@ -254,11 +252,11 @@ func (v *clusterView) memberFromArg(r *session.LocalCall, i int) *topology.Membe
 		for j := range v.members {
 			known = append(known, displayName(&v.members[j]))
 		}
-		const shown = 10 // nodes that fit into an error
+		const shown = 10 // maximum number of nodes listed in the error
 		if len(known) > shown {
 			known = append(known[:shown], "...")
 		}
-		r.Out.Error(reply.Error("ERR no node, or more than one, is called '" + oneLine(r.Args[i]) + "': there are " + strings.Join(known, ", ")))
+		r.Out.Error(reply.Error("ERR unknown or ambiguous node '" + oneLine(r.Args[i]) + "': the known nodes are " + strings.Join(known, ", ")))
 	}
 	return m
 }
@@ -269,8 +267,7 @@ func troupeDrain(s *session.Session, r *session.LocalCall) {
 	switch {
 	case m == nil:
 	case m.State == topology.Down:
-		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot hand anything over: start it again, or give up its "+
-			"data with `troupe cluster remove %[1]s`", displayName(m)))))
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is down and cannot be drained: restart it, or discard its data with `troupe cluster remove %[1]s`", displayName(m)))))
 	default:
 		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Drain(ctx, m.Number) })
 	}
@@ -288,12 +285,11 @@ func troupeForget(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// forgetNode never takes anything from a node that serves, and gives up keys only if
-// the client has said yes to that.
+// removeNode removes a member from the cluster. The member must be down, and the client must have confirmed the removal
+// if it would lose keys.
 func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, confirmed bool) {
 	if m.State != topology.Down {
-		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be forgotten only when it is down: "+
-			"say `troupe cluster drain %[1]s`, then stop it", displayName(m), m.State))))
+		r.Out.Error(s.Server.Suggest(reply.Error(fmt.Sprintf("ERR node %s is %s and can be removed only when it is down: run `troupe cluster drain %[1]s`, then stop it", displayName(m), m.State))))
 		return
 	}
 	runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error {
@@ -308,21 +304,20 @@ func removeNode(s *session.Session, r *session.LocalCall, m *topology.Member, co
 	})
 }
 
-// unconfirmed says what is lost with a node, to a client that may not know.
+// errUnconfirmedLoss returns an error that explains what removing the node would lose, and how to confirm the removal.
 func errUnconfirmedLoss(n *session.NodeStatus) reply.Error {
 	if n.StaleAt != 0 {
-		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so its latest writes are lost for good if it "+
-			"is forgotten: say TROUPE REMOVE %[1]s YES if that is meant", n.Name))
+		return reply.Error(fmt.Sprintf("ERR only a stale replica of node %s is left, so removing it permanently loses its latest writes: run TROUPE REMOVE %[1]s YES to confirm", n.Name))
 	}
 	has := "had"
 	if n.OnDisk {
-		has = "has on its disk"
+		has = "has persisted"
 	}
-	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which are lost for good if it is forgotten: "+
-		"start it again, or say TROUPE REMOVE %[1]s YES", n.Name, has, formatKeyCount(n.Keys), n.Shards))
+	return reply.Error(fmt.Sprintf("ERR node %s %s %s keys in %d shards, which will be permanently lost if it is removed: restart it, or run TROUPE REMOVE %[1]s YES to confirm", n.Name, has, formatKeyCount(n.Keys), n.Shards))
 }
 
-// troupeRecover gives up what the missing nodes had only if the client has said yes to that.
+// troupeRecover implements TROUPE RECOVER. It discards the data of the missing nodes only if the client confirms with
+// YES.
 func troupeRecover(s *session.Session, r *session.LocalCall) {
 	confirmed := len(r.Args) == 3 && argIs(r, 2, "yes")
 	if len(r.Args) > 2 && !confirmed {
@@ -339,15 +334,14 @@ func troupeRecover(s *session.Session, r *session.LocalCall) {
 			if st, err := c.Status(ctx); err != nil {
 				return nil, err
 			} else if m := st.Missing; m != nil && m.Shards > 0 {
-				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which are lost for good if the cluster goes on "+
-					"without: start these nodes again, or say TROUPE RECOVER YES", strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards))
+				return nil, reply.Error(fmt.Sprintf("ERR %s had %s keys in %d shards, which will be permanently lost by a recovery: restart the missing nodes, or run TROUPE RECOVER YES to confirm", strings.Join(m.Nodes, ", "), formatKeyCount(m.Keys), m.Shards))
 			}
 		}
 		return (*reply.Writer).OK, c.Recover(ctx)
 	})
 }
 
-// keyCount is a number of keys, which may not be known.
+// formatKeyCount formats a number of keys, which may be session.Unknown.
 func formatKeyCount(keys int64) string {
 	if keys == session.Unknown {
 		return "an unknown number of"
@@ -359,7 +353,7 @@ func troupeMove(s *session.Session, r *session.LocalCall) {
 	v := newClusterView(s)
 	shard, ok := num.ParseInt(r.Args[2])
 	if !ok || shard < 0 || shard >= int64(len(v.topo.Assignments)) {
-		r.Out.Error(reply.Error(fmt.Sprintf("ERR no such shard: their numbers are 0 to %d", len(v.topo.Assignments)-1)))
+		r.Out.Error(reply.Error(fmt.Sprintf("ERR no such shard: valid shards are 0 to %d", len(v.topo.Assignments)-1)))
 		return
 	}
 	m := v.memberFromArg(r, 3)
@@ -372,9 +366,9 @@ func troupeMove(s *session.Session, r *session.LocalCall) {
 	case assigned.Primary == m.Number && assigned.MoveTarget == 0:
 		r.Out.OK()
 	case m.State != topology.Up:
-		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is %s and takes no shards", displayName(m), m.State)))
+		r.Out.Error(reply.Error(fmt.Sprintf("ERR node %s is %s and cannot accept shards", displayName(m), m.State)))
 	case primary == nil || primary.State == topology.Down:
-		r.Out.Error(reply.Error(fmt.Sprintf("ERR shard %d is on a node that is down, so there is nothing to move", shard)))
+		r.Out.Error(reply.Error(fmt.Sprintf("ERR shard %d cannot be moved because its node is down", shard)))
 	default:
 		runClusterChange(s, r, func(ctx context.Context, c session.Cluster) error { return c.Move(ctx, int(shard), m.Number) })
 	}
@@ -411,7 +405,7 @@ func troupeStatus(s *session.Session, r *session.LocalCall) {
 func writeStatus(w *reply.Writer, st *session.ClusterStatus) {
 	text, err := json.Marshal(st)
 	if err != nil {
-		w.Error(reply.ErrInternal) // a string that is no UTF-8 is no error
+		w.Error(reply.ErrInternal) // not expected: Marshal accepts even invalid UTF-8
 		return
 	}
 	w.Bulk(text)
@@ -419,7 +413,7 @@ func writeStatus(w *reply.Writer, st *session.ClusterStatus) {
 
 const isolatedStatusName = "~troupealone"
 
-// ~troupealone is TROUPE STATUS of a node on its own, which has all shards.
+// The internal command ~troupealone implements TROUPE STATUS on an isolated node, which holds all shards.
 var isolatedStatusSpec = command.Spec{
 	Name: isolatedStatusName, Number: 308, Group: command.GroupServer, Arity: 1,
 	Flags: command.Internal, Route: command.RouteBroadcast,

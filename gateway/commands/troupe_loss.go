@@ -14,7 +14,7 @@ var troupeAcknowledgeLossSpec = command.Spec{
 	Number:     610,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "Ends the reporting of losses of data, up to and including an ID",
+	Summary:    "Acknowledges data losses up to and including an ID, so that they are no longer reported",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      troupeFlags,
@@ -31,7 +31,7 @@ func troupeAcknowledgeLoss(s *session.Session, r *session.LocalCall) {
 	case !ok || id < 1:
 		r.Out.Error("ERR value is out of range, must be positive")
 	case !inCluster:
-		r.Out.Error("ERR an isolated node records no losses of data")
+		r.Out.Error("ERR an isolated node does not record data losses")
 	default:
 		replyAsync(s, r, func(ctx context.Context) (func(*reply.Writer), error) {
 			return (*reply.Writer).OK, losses.AcknowledgeLoss(ctx, uint64(id))

@@ -22,8 +22,8 @@ var troupeStatsSpec = command.Spec{
 	Number:     440,
 	Group:      command.GroupServer,
 	Since:      troupeVersion,
-	Summary:    "What each node has done since a moment, as JSON",
-	Complexity: "O(N), N the moments asked for",
+	Summary:    "Returns each node's statistics since a given time, as JSON",
+	Complexity: "O(N), where N is the number of data points requested",
 	Arity:      -4,
 	Flags:      command.Admin | command.NoScript | command.NoMulti | command.Stale,
 	Tips:       []string{"nondeterministic_output"},
@@ -38,10 +38,10 @@ var troupeStatsSpec = command.Spec{
 	},
 }
 
-// troupeFigures asks all nodes. One that does not answer is missing in the reply.
+// troupeStats implements TROUPE STATS by querying all nodes. Nodes that do not respond are omitted from the reply.
 func troupeStats(s *session.Session, r *session.LocalCall) {
 	if _, ok := parseStatsRequest(r.Args); !ok {
-		r.Out.Error("ERR figures are kept for each second, 10 seconds and 60 seconds: TROUPE STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]")
+		r.Out.Error("ERR invalid arguments; the resolution must be 1, 10 or 60 seconds: TROUPE STATS 1|10|60 <unix-time> [COMMANDS] [LOG] [NAMES] [UNTIL <unix-time>]")
 		return
 	}
 	r.QueryPeers(s, func(r *session.LocalCall, a session.PeerReplies) {
@@ -61,7 +61,7 @@ func troupeStats(s *session.Session, r *session.LocalCall) {
 	})
 }
 
-// troupeFiguresHere answers another node.
+// troupeStatsForPeer replies with this node's statistics as JSON.
 func troupeStatsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	text, err := json.Marshal(NodeStats(srv, args))
 	if err != nil {
@@ -71,10 +71,10 @@ func troupeStatsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	w.Bulk(text)
 }
 
-// wantedFigures is what TROUPE STATS asks for.
+// statsRequest holds the parsed arguments of TROUPE STATS.
 type statsRequest struct {
-	resolution           int   // an index of figures.Spans
-	since, until         int64 // Unix times; until is of hot keys
+	resolution           int   // index into stats.Resolutions
+	since, until         int64 // Unix times; until applies only to hot keys
 	commands, log, names bool
 }
 
@@ -96,7 +96,7 @@ func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
 			ok = false
 		}
 	}
-	step, _ := num.ParseInt(args[2]) // 0 is no step
+	step, _ := num.ParseInt(args[2]) // a parse error yields 0, which matches no resolution
 	for i := range stats.Resolutions {
 		if stats.Resolutions[i].Step == step {
 			w.resolution = i
@@ -106,7 +106,7 @@ func parseStatsRequest(args [][]byte) (w statsRequest, ok bool) {
 	return w, false
 }
 
-// Figures returns what this node tells of itself, to TROUPE STATS with these words.
+// NodeStats returns this node's part of the reply to TROUPE STATS with the given arguments.
 func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 	w, _ := parseStatsRequest(args)
 	d := srv.Env.Topology.Load()
@@ -118,7 +118,7 @@ func NodeStats(srv *session.Server, args [][]byte) *stats.Node {
 	if w.log {
 		n.Log = srv.Samples.RecentLog.Since(w.since * 1000)
 	}
-	if srv.Loading() != "" { // it has neither shards nor a cluster yet
+	if srv.Loading() != "" { // the node has no shards or cluster yet
 		return n
 	}
 	saves := srv.Saver.Status()
@@ -154,7 +154,8 @@ func vitals(srv *session.Server, saves *session.SaveStatus) stats.Vitals {
 	}
 }
 
-// unreached returns figures.Ways.Unreached.
+// unreachablePeers maps each peer that this node cannot reach to how long it has been unreachable, in milliseconds.
+// Peers that are down are omitted.
 func unreachablePeers(srv *session.Server) map[int]int64 {
 	d, all := srv.Env.Topology.Load(), map[int]int64{}
 	for i := range d.Members {
@@ -167,16 +168,16 @@ func unreachablePeers(srv *session.Server) map[int]int64 {
 	return all
 }
 
-// jobs returns what the node is doing that takes long, except moves: the catalog knows of those.
+// backgroundJobs returns the node's long-running tasks. Shard moves are omitted, because the catalog tracks them.
 func backgroundJobs(srv *session.Server, saves *session.SaveStatus) (all []stats.Job) {
 	if c := replicationStats(srv); c.Unsent > 0 {
-		all = append(all, stats.Job{Name: "Copy its shards", Reason: "So that no key is lost with this node", Unit: "keys", Done: c.Sent, Left: c.Unsent})
+		all = append(all, stats.Job{Name: "Full sync", Reason: "Replicating this node's shards so that its keys survive a failure", Unit: "keys", Done: c.Sent, Left: c.Unsent})
 	}
 	if m := srv.Importer.Stats(); m != nil && m.FullSync != nil {
 		all = append(all, *m.FullSync)
 	}
 	if !saves.Began.IsZero() {
-		all = append(all, stats.Job{Name: "Save all keys", Reason: "A save point is due, or somebody has asked for it", Unit: "keys", Done: saves.Done, Left: stats.RemainingKeys})
+		all = append(all, stats.Job{Name: "Save snapshot", Reason: "Triggered by a save point or requested by a client", Unit: "keys", Done: saves.Done, Left: stats.RemainingKeys})
 	}
 	return all
 }
@@ -189,7 +190,7 @@ func commandStats(srv *session.Server) (list []stats.Command) {
 	return list
 }
 
-// memoryVitals returns what decides the node's fate when its memory runs out.
+// memoryVitals returns the limits and usage that determine what happens when the node runs out of memory.
 func memoryVitals(srv *session.Server) stats.MemoryVitals {
 	v := stats.MemoryVitals{
 		MaxMemory: srv.Limits.Load().MaxMemory, Policy: srv.Config.Value("maxmemory-policy"),
@@ -204,7 +205,8 @@ func memoryVitals(srv *session.Server) stats.MemoryVitals {
 	return v
 }
 
-// ownLimit returns the lower of maxmemory and the container's limit in bytes, or 0 if the node has neither.
+// configuredMemoryLimit returns the lower of maxmemory and the container's limit in bytes, or 0 if the node has
+// neither.
 func configuredMemoryLimit(srv *session.Server) int64 {
 	limit, container := srv.Limits.Load().MaxMemory, srv.Memory.ContainerLimit
 	if limit == 0 || container == 0 {
@@ -213,7 +215,8 @@ func configuredMemoryLimit(srv *session.Server) int64 {
 	return min(limit, container)
 }
 
-// MemoryLimit returns how many bytes the node may use in fact.
+// MemoryLimit returns the node's effective memory limit in bytes, which is the machine's memory if no limit is
+// configured.
 func MemoryLimit(srv *session.Server) int64 {
 	return cmp.Or(configuredMemoryLimit(srv), process.SystemBytes())
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// Announced returns where clients are to be told that a node with these settings is.
+// AnnouncedAddress returns the address that a node with these settings advertises to clients.
 func AnnouncedAddress(c session.Config) topology.Announced {
 	port := func(name string) uint16 {
-		n, _ := strconv.ParseUint(c.Value(name), 10, 16) // it was checked when it was set
+		n, _ := strconv.ParseUint(c.Value(name), 10, 16) // validated when it was set
 		return uint16(n)
 	}
 	return topology.Announced{

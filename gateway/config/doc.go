@@ -1,10 +1,9 @@
-// Package settings holds what CONFIG GET shows and CONFIG SET changes, under
-// Redis's names. One table (table.go, ignored.go) says of each parameter what it takes, what
-// it starts with, and what it does here: it has an effect, it is kept without one,
-// or, where keeping another value would be a lie, the reason for which the node
-// refuses it; and whether a value is the whole cluster's, which the catalog keeps, or
-// that of one node.
+// Package config holds the settings that CONFIG GET and CONFIG SET operate on, under their Redis names.
 //
-// A Store checks all values of one CONFIG SET before it takes any, and then hands
-// the whole to its node at once: sessions and shards read immutable snapshots.
+// A single table defines the type, default and scope of each parameter. A parameter is either cluster-wide and stored
+// in the catalog, or local to one node. The table also records how Troupe treats it: the value takes effect, is
+// accepted without effect, or cannot be changed because accepting it would be misleading.
+//
+// A Store validates all values of a CONFIG SET before it applies any, and then passes the complete configuration to its
+// node. Sessions and shards read immutable snapshots.
 package config

@@ -8,22 +8,22 @@ import (
 	"github.com/troupedb/troupe/gateway/config/conf"
 )
 
-// Internal settings that tell what the node was started with.
+// These internal settings record how the node was started.
 const (
-	ConfigFile     = "config-file"      // the absolute path of its configuration file, "" without one
-	SecretsInFiles = "secrets-in-files" // the names of settings that were read from files of their own, with spaces
+	ConfigFile     = "config-file"      // absolute path of the configuration file, or ""
+	SecretsInFiles = "secrets-in-files" // space-separated names of the settings that were read from separate files
 )
 
-// Description is what whoever starts a node needs to know of a parameter.
+// Description holds the facts about a parameter that are needed to start a node.
 type Description struct {
 	Name, Alias string
-	// NoEffect is why nothing obeys it, "" if something does.
+	// NoEffectReason explains why the parameter has no effect. It is empty if the parameter has one.
 	NoEffectReason string
-	// Fixed tells that the node keeps its usual value, whatever it is started with.
+	// Fixed is true if the node uses the default value regardless of the value given at startup.
 	Fixed bool
 }
 
-// All describes the parameters that CONFIG GET shows.
+// All describes every parameter that clients can read with CONFIG GET.
 func All() (all []Description) {
 	for i := range parameters {
 		if p := &parameters[i]; !p.internal {
@@ -33,10 +33,10 @@ func All() (all []Description) {
 	return all
 }
 
-// file is what a Store knows of the node's configuration file.
+// fileState tracks the settings that the node's configuration file reflects.
 type fileState struct {
-	mu     sync.Mutex           // held while it is written
-	values map[*parameter]value // at the start, or when it was written last
+	mu     sync.Mutex           // held while the file is being written
+	values map[*parameter]value // the values at startup or at the last rewrite
 }
 
 // Rewrite implements session.Config.
@@ -59,7 +59,7 @@ func (s *Store) Changes() []conf.Change {
 	return changes
 }
 
-// since returns how the present values differ from earlier ones, and the present ones.
+// changesSince returns the differences between previous and the current values, and the current values themselves.
 func (s *Store) changesSince(previous map[*parameter]value) (changes []conf.Change, current map[*parameter]value) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +71,7 @@ func (s *Store) changesSince(previous map[*parameter]value) (changes []conf.Chan
 	return changes, s.values
 }
 
-// linesOf returns a value as lines of arguments, in the form that Redis reads too.
+// directiveLines splits a value into the arguments of one or more directives, in a form that Redis can also read.
 func directiveLines(k kind, text string) [][]string {
 	switch args := strings.Split(text, " "); k.(type) {
 	case outputLimits:

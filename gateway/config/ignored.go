@@ -2,18 +2,18 @@ package config
 
 import "slices"
 
-// ignored has the parameters of Redis that have no meaning here. CONFIG GET shows them, CONFIG SET refuses another value with the
-// reason, and a node that is started with one says that it has no effect.
+// ignoredParameters lists the Redis parameters that do not apply to Troupe. CONFIG GET returns them, CONFIG SET rejects
+// changes and gives the reason, and a node that is started with one reports that it has no effect.
 var ignoredParameters = slices.Concat(
-	unsupported("the process keeps its name, and shows no logo", []parameter{
+	unsupported("Troupe does not change its process title or show a logo", []parameter{
 		{name: "always-show-logo", kind: boolean{}, defaultValue: "no", immutable: true},
 		{name: "set-proc-title", kind: boolean{}, defaultValue: "yes", immutable: true},
 		{name: "proc-title-template", kind: plainText{}, defaultValue: "{title} {listen-addr} {server-mode}"},
 	}),
-	unsupported("a node always tells systemd how it is, if that has started it", []parameter{
+	unsupported("a node always notifies systemd when it is started by systemd", []parameter{
 		{name: "supervised", kind: enum{"upstart", "systemd", "auto", "no"}, defaultValue: "no", immutable: true},
 	}),
-	unsupported("that is left to the service manager: see OOMScoreAdjust and CPUAffinity of systemd", []parameter{
+	unsupported("use the service manager instead, for example OOMScoreAdjust and CPUAffinity in systemd", []parameter{
 		{name: "oom-score-adj", kind: enum{"no", "yes", "relative", "absolute"}, defaultValue: "no"},
 		{name: "oom-score-adj-values", kind: plainText{}, defaultValue: "0 200 800"},
 		{name: "server_cpulist", kind: plainText{}, immutable: true},
@@ -21,29 +21,29 @@ var ignoredParameters = slices.Concat(
 		{name: "aof_rewrite_cpulist", kind: plainText{}, immutable: true},
 		{name: "bgsave_cpulist", kind: plainText{}, immutable: true},
 	}),
-	unsupported("a node never forks, so huge pages only make it faster", []parameter{
+	unsupported("Troupe never forks, so transparent huge pages only improve performance", []parameter{
 		{name: "disable-thp", kind: boolean{}, defaultValue: "yes", immutable: true},
 	}),
-	unsupported("each event loop reads for its own clients", []parameter{
+	unsupported("each event loop always reads from its own clients", []parameter{
 		{name: "io-threads-do-reads", kind: boolean{}, defaultValue: "no", immutable: true},
 	}),
-	unsupported("the system chooses how connections to others are routed", []parameter{
+	unsupported("the operating system chooses the route for outgoing connections", []parameter{
 		{name: "bind-source-addr", kind: plainText{}},
 		{name: "socket-mark-id", kind: anyLong, defaultValue: "0", immutable: true},
 	}),
-	unsupported("it is about Redis's own checks and crash reports", []parameter{
+	unsupported("it applies only to Redis's startup checks and crash reports", []parameter{
 		{name: "crash-log-enabled", kind: boolean{}, defaultValue: "yes"},
 		{name: "crash-memcheck-enabled", kind: boolean{}, defaultValue: "yes"},
 		{name: "ignore-warnings", kind: plainText{}},
 	}),
-	unsupported("it is for Redis's own tests", []parameter{
+	unsupported("it applies only to Redis's test suite", []parameter{
 		{name: "key-load-delay", kind: anyInt, defaultValue: "0", hidden: true},
 		{name: "rdb-key-save-delay", kind: anyInt, defaultValue: "0", hidden: true},
 		{name: "watchdog-period", kind: anyInt, defaultValue: "0", hidden: true},
 		{name: "use-exit-on-panic", kind: boolean{}, defaultValue: "no", hidden: true},
 		{name: "loading-process-events-interval-bytes", kind: anyInt, defaultValue: "2097152", hidden: true},
 	}),
-	unsupported("this version has no jemalloc, and does not defragment memory", []parameter{
+	unsupported("Troupe does not use jemalloc or defragment memory", []parameter{
 		{name: "activedefrag", kind: boolean{}, defaultValue: "no"},
 		{name: "jemalloc-bg-thread", kind: boolean{}, defaultValue: "yes"},
 		{name: "active-defrag-cycle-min", kind: anyInt, defaultValue: "1"},
@@ -53,29 +53,29 @@ var ignoredParameters = slices.Concat(
 		{name: "active-defrag-max-scan-fields", kind: anyLong, defaultValue: "1000"},
 		{name: "active-defrag-ignore-bytes", kind: anyBytes, defaultValue: "104857600"},
 	}),
-	unsupported("the shards' cycle runs 10 times a second", []parameter{
+	unsupported("shards always run their background work 10 times per second", []parameter{
 		{name: "hz", kind: anyInt, defaultValue: "10"},
 	}),
-	unsupported("the log in dir has a format of its own", []parameter{
+	unsupported("Troupe's on-disk log does not use the AOF format", []parameter{
 		{name: "aof-timestamp-enabled", kind: boolean{}, defaultValue: "no"},
 		{name: "aof-disable-auto-gc", kind: boolean{}, defaultValue: "no"},
 	}),
-	unsupported("files always have a checksum", []parameter{
+	unsupported("files are always checksummed", []parameter{
 		{name: "rdbchecksum", kind: boolean{}, defaultValue: "yes", immutable: true},
 	}),
-	unsupported("a node that ends takes as long as handing its shards over does", []parameter{
+	unsupported("a shutdown takes as long as the shard handoff needs", []parameter{
 		{name: "shutdown-timeout", kind: anyInt, defaultValue: "10"},
 	}),
-	unsupported("no node can load modules", []parameter{
+	unsupported("Troupe cannot load modules", []parameter{
 		{name: "enable-module-command", kind: enum{"no", "yes", "local"}, defaultValue: "no", immutable: true},
 	}),
-	unsupported("dir and dbfilename never change while a node runs", []parameter{
+	unsupported("dir and dbfilename cannot change while a node is running", []parameter{
 		{name: "enable-protected-configs", kind: enum{"no", "yes", "local"}, defaultValue: "no", immutable: true},
 	}),
-	unsupported("the backlog is as long as the system allows (net.core.somaxconn)", []parameter{
+	unsupported("the backlog is always the system maximum (net.core.somaxconn)", []parameter{
 		{name: "tcp-backlog", kind: anyInt, defaultValue: "511", immutable: true},
 	}),
-	unsupported("nodes keep copies of each other by themselves: see the setting copies", []parameter{
+	unsupported("replication between nodes is automatic: see replication-factor", []parameter{
 		{name: "rdb-del-sync-files", kind: boolean{}, defaultValue: "no"},
 		{name: "repl-disable-tcp-nodelay", kind: boolean{}, defaultValue: "no"},
 		{name: "repl-diskless-load", kind: enum{"disabled", "on-empty-db", "swapdb"}, defaultValue: "disabled"},
@@ -87,22 +87,22 @@ var ignoredParameters = slices.Concat(
 		{name: "replica-priority", alias: "slave-priority", kind: anyInt, defaultValue: "100"},
 		{name: "propagation-error-behavior", kind: enum{"ignore", "panic", "panic-on-replicas"}, defaultValue: "ignore"},
 	}),
-	unsupported("nodes have no cluster bus: see gossip-port, actor-port and peer-port", []parameter{
+	unsupported("Troupe has no cluster bus: see gossip-port, actor-port and peer-port", []parameter{
 		{name: "cluster-port", kind: anyPort, defaultValue: "0", immutable: true},
 		{name: "cluster-announce-bus-port", kind: anyPort, defaultValue: "0"},
 		{name: "cluster-link-sendbuf-limit", kind: anyBytes, defaultValue: "0"},
 	}),
-	unsupported("a node keeps its place in the cluster in dir", []parameter{
+	unsupported("a node stores its cluster state in dir", []parameter{
 		{name: "cluster-config-file", kind: plainText{}, defaultValue: "nodes.conf", immutable: true},
 	}),
-	unsupported("a copy takes over about three seconds after its node is lost", []parameter{
+	unsupported("a replica is always promoted about three seconds after its primary fails", []parameter{
 		{name: "cluster-node-timeout", kind: anyLong, defaultValue: "15000"},
 		{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: boolean{}, defaultValue: "no"},
 		{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: anyInt, defaultValue: "10"},
 		{name: "cluster-migration-barrier", kind: anyInt, defaultValue: "1"},
 		{name: "cluster-allow-replica-migration", kind: boolean{}, defaultValue: "yes"},
 	}),
-	unsupported("a shard is served whenever its node is in touch with most of the cluster, and only then", []parameter{
+	unsupported("a shard is served if and only if its node has quorum", []parameter{
 		{name: "cluster-require-full-coverage", kind: boolean{}, defaultValue: "no"},
 		{name: "cluster-allow-reads-when-down", kind: boolean{}, defaultValue: "no"},
 		{name: "cluster-allow-pubsubshard-when-down", kind: boolean{}, defaultValue: "yes"},

@@ -11,20 +11,20 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// value is one parameter's value: as CONFIG GET prints it and, for numbers and
-// switches, as a number.
+// value is the value of a parameter. text is the form that CONFIG GET returns, and n is the numeric form of a number or
+// boolean.
 type value struct {
 	text string
 	n    int64
 }
 
-// kind is what a parameter takes. parse is given the present value, as some texts
-// change only a part of it, and answers with the reason for a refusal.
+// kind is the type of a parameter. Its parse method receives the current value, because some inputs change only part of
+// it, and returns a reason if the input is invalid.
 type kind interface {
 	parse(current value, text string) (v value, reason string)
 }
 
-// toggle is yes or no.
+// boolean is the kind for "yes" or "no".
 type boolean struct{}
 
 func (boolean) parse(_ value, text string) (value, string) {
@@ -37,13 +37,14 @@ func (boolean) parse(_ value, text string) (value, string) {
 	return value{}, "argument must be 'yes' or 'no'"
 }
 
-// integer is a number within bounds, perhaps with a unit of memory.
+// integer is the kind for a bounded number, optionally with a memory unit.
 type integer struct {
 	min, max int64
 	memory   bool
 }
 
-// share is a number of bytes, or a percentage of maxmemory, which counts as a number below zero.
+// bytesOrPercent is the kind for a number of bytes or a percentage of maxmemory. A percentage is stored as a negative
+// number.
 type bytesOrPercent struct{}
 
 func (bytesOrPercent) parse(current value, text string) (value, string) {
@@ -79,7 +80,7 @@ func (k integer) parse(_ value, text string) (value, string) {
 	return value{strconv.FormatInt(n, 10), n}, ""
 }
 
-// fileMode is the permissions of a file, in octal.
+// fileMode is the kind for file permissions in octal.
 type fileMode struct{}
 
 func (fileMode) parse(_ value, text string) (value, string) {
@@ -90,7 +91,7 @@ func (fileMode) parse(_ value, text string) (value, string) {
 	return value{strconv.FormatUint(n, 8), int64(n)}, ""
 }
 
-// choice is one of some words.
+// enum is the kind for one of a fixed set of keywords.
 type enum []string
 
 func (k enum) parse(_ value, text string) (value, string) {
@@ -102,12 +103,12 @@ func (k enum) parse(_ value, text string) (value, string) {
 	return value{word, int64(at)}, ""
 }
 
-// words is any text.
+// plainText is the kind for an arbitrary string.
 type plainText struct{}
 
 func (plainText) parse(_ value, text string) (value, string) { return value{text: text}, "" }
 
-// fileName is the name of a file, without a folder.
+// fileName is the kind for a file name without a directory.
 type fileName struct{}
 
 func (fileName) parse(_ value, text string) (value, string) {
@@ -117,17 +118,17 @@ func (fileName) parse(_ value, text string) (value, string) {
 	return value{text: text}, ""
 }
 
-// hostName is the name or the address of a host, of at most so many bytes, or nothing.
+// hostName is the kind for a host name or address of at most maxLen bytes. It may be empty.
 type hostName struct{ maxLen int }
 
 func (k hostName) parse(_ value, text string) (value, string) {
 	if len(text) > k.maxLen || strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.:") != "" {
-		return value{}, fmt.Sprintf("argument must be a name or an address of at most %d characters", k.maxLen)
+		return value{}, fmt.Sprintf("argument must be a host name or address of at most %d characters", k.maxLen)
 	}
 	return value{text: text}, ""
 }
 
-// shutdownWords are options of SHUTDOWN, or "default".
+// shutdownFlags is the kind for a list of SHUTDOWN options, or "default".
 type shutdownFlags struct{}
 
 func (shutdownFlags) parse(_ value, text string) (value, string) {
@@ -144,10 +145,10 @@ func (shutdownFlags) parse(_ value, text string) (value, string) {
 	return value{text: cmp.Or(strings.Join(options, " "), "default")}, ""
 }
 
-// percentiles is a list of at most maxPercentiles numbers.
+// percentiles is the kind for a list of at most maxPercentiles percentiles.
 type percentiles struct{}
 
-// maxPercentiles limits that list, because INFO repeats it for every command.
+// maxPercentiles limits the list of percentiles, because INFO repeats it for every command.
 const maxPercentiles = 100
 
 func (percentiles) parse(_ value, text string) (value, string) {
@@ -163,13 +164,13 @@ func (percentiles) parse(_ value, text string) (value, string) {
 		if !(p >= 0 && p <= 100) {
 			return value{}, "latency-tracking-info-percentiles parameters should sit between [0.0,100.0]"
 		}
-		const digits = 1e6 // as Redis shows them
+		const digits = 1e6 // six decimal places, as in Redis
 		list[i] = strconv.FormatFloat(math.Round(p*digits)/digits, 'f', -1, 64)
 	}
 	return value{text: strings.Join(list, " ")}, ""
 }
 
-// memoryUnits are what a memory value may end with, in lower case.
+// memoryUnits maps the lower-case suffixes of a memory value to their multipliers.
 var memoryUnits = map[string]int64{
 	"": 1, "b": 1,
 	"k": 1000, "kb": 1 << 10,
@@ -177,7 +178,7 @@ var memoryUnits = map[string]int64{
 	"g": 1000 * 1000 * 1000, "gb": 1 << 30,
 }
 
-// ParseMemory reads a number of bytes such as 64mb.
+// ParseMemory parses a memory value such as "64mb" and returns it in bytes.
 func ParseMemory(text string) (n int64, ok bool) {
 	digits := 0
 	for digits < len(text) && text[digits] >= '0' && text[digits] <= '9' {

@@ -2,8 +2,7 @@ package config
 
 import "log/slog"
 
-// levels are loglevel's words, from the one that logs most, with what they are to Go's
-// logger. Nothing is logged between verbose and notice.
+// levels maps the values of loglevel, most verbose first, to slog levels. "verbose" and "notice" are equivalent.
 var levels = [...]struct {
 	word  string
 	level slog.Level
@@ -11,7 +10,7 @@ var levels = [...]struct {
 	{"debug", slog.LevelDebug}, {"verbose", slog.LevelInfo}, {"notice", slog.LevelInfo}, {"warning", slog.LevelWarn},
 }
 
-// LogLevel returns the level of one of loglevel's words, or of Go's: debug, info, warn.
+// LogLevel returns the slog level for a loglevel value. It also accepts the slog names "info" and "warn".
 func LogLevel(word string) (level slog.Level, ok bool) {
 	switch word {
 	case "info":
@@ -27,7 +26,7 @@ func LogLevel(word string) (level slog.Level, ok bool) {
 	return 0, false
 }
 
-// LevelWord is loglevel's word for a level.
+// LevelName returns the loglevel value for a slog level.
 func LevelName(level slog.Level) string {
 	word := levels[0].word
 	for _, l := range levels {

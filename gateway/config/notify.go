@@ -6,12 +6,12 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// notifyModule is the class of modules, of which there are none: its letter is
-// taken and shown, as clients set it.
+// notifyModule is the class of module events. Troupe has no modules, but it accepts and reports the letter because
+// clients set it.
 const notifyModule engine.Class = 1 << 15
 
-// eventClasses are the classes that A stands for, in the order in which CONFIG
-// GET shows them; eventTargets are the rest, shown after them.
+// eventClasses lists the classes that "A" stands for, in the order in which CONFIG GET prints them. eventTargets lists
+// the remaining flags, which are printed after them.
 var eventClasses = []struct {
 	letter rune
 	class  engine.Class
@@ -28,10 +28,10 @@ var eventTargets = []struct {
 	{'K', engine.NotifyKeyspace}, {'E', engine.NotifyKeyevent}, {'m', engine.NotifyMiss},
 }
 
-// newKeys is the one class that A leaves out and that stands among its members.
+// newKeyLetter is the only class that is printed with eventClasses but is not included in "A".
 const newKeyLetter = 'n'
 
-// events is notify-keyspace-events.
+// keyspaceEvents is the kind for notify-keyspace-events.
 type keyspaceEvents struct{}
 
 func (keyspaceEvents) parse(_ value, text string) (value, string) {

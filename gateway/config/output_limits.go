@@ -8,16 +8,15 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// outputClasses are the names of the classes of clients in the order of their
-// limits.
+// outputClasses holds the name of each client class, indexed like session.Limits.Output.
 var outputClasses = [...]string{
 	session.ClassNormal:  "normal",
 	session.ClassReplica: "slave",
 	session.ClassPubSub:  "pubsub",
 }
 
-// outputLimits is client-output-buffer-limit: "<class> <hard> <soft> <seconds>"
-// for any classes; the others stay.
+// outputLimits is the kind for client-output-buffer-limit. The input is "<class> <hard> <soft> <seconds>" for any
+// number of classes, and classes that are not mentioned keep their limits.
 type outputLimits struct{}
 
 func (outputLimits) parse(current value, text string) (value, string) {
@@ -63,7 +62,7 @@ func formatOutputLimits(limits [3]session.OutputLimit) string {
 	return strings.Join(parts, " ")
 }
 
-// readOutputLimits reads what outputText has written; an empty text is no limits.
+// parseOutputLimits parses the output of formatOutputLimits. An empty string means no limits.
 func parseOutputLimits(text string) (limits [3]session.OutputLimit) {
 	args := strings.Fields(text)
 	for class := range limits {

@@ -9,57 +9,57 @@ import (
 	"github.com/troupedb/troupe/coordinator/catalog"
 )
 
-// parameter is one setting.
+// parameter defines one setting.
 type parameter struct {
 	name, alias  string
 	kind         kind
-	defaultValue string // where the node is not started with another
-	immutable    bool   // CONFIG SET refuses it, as Redis's does
+	defaultValue string // used unless another value is given at startup
+	immutable    bool   // CONFIG SET rejects it, as in Redis
 	scope        scope
-	// only, if not empty, is why CONFIG SET takes no value but the present one.
+	// fixedReason, if not empty, explains why CONFIG SET accepts only the current value.
 	fixedReason string
-	// kept, if not empty, is why a value is taken although nothing obeys it: it would change
-	// nothing either in a Redis that is as this node is, without files, replicas or eviction.
+	// noEffectReason, if not empty, explains why the parameter has no effect. Its value is accepted anyway, because it
+	// would have no effect on a comparable Redis server either.
 	noEffectReason string
-	// internal: no client sees or sets it.
+	// internal parameters cannot be read or set by clients.
 	internal bool
-	// hidden: CONFIG GET shows it only when it is asked for by its name.
+	// hidden parameters are returned by CONFIG GET only when they are requested by exact name.
 	hidden bool
 }
 
-// scope is where a value holds that CONFIG SET gives a parameter.
+// scope determines where a value set by CONFIG SET applies.
 type scope uint8
 
 const (
-	// cluster: on all nodes, also those that come later; on each for itself, where it
-	// is a bound of memory or clients. The catalog has it.
+	// scopeCluster values are stored in the catalog and apply to all nodes, including nodes that join later. Limits on
+	// memory or clients apply to each node separately.
 	scopeCluster scope = iota
-	// node: on the node that is asked, until it ends.
+	// scopeNode values apply to the node that received the command, until it stops.
 	scopeNode
 )
 
-// Reasons that several parameters share.
+// These reasons are shared by several parameters.
 const (
-	reasonInMemory     = "this version holds data in memory only"
-	reasonRedisFiles   = "it is about how Redis writes and reads its files"
-	reasonOwnSnapshot  = "each replica gets a snapshot of its own at once, through a temporary file"
-	reasonLazyFree     = "values are always freed in small pieces, whatever it says"
-	reasonFixedAddress = "the address cannot change while the node runs"
+	reasonInMemory     = "this version keeps data in memory only"
+	reasonRedisFiles   = "it applies only to the way Redis writes and reads its files"
+	reasonOwnSnapshot  = "each downstream server immediately gets its own snapshot, through a temporary file"
+	reasonLazyFree     = "values are always freed incrementally"
+	reasonFixedAddress = "the address cannot change while the node is running"
 	reasonDatabases    = "there are always 16 databases"
 	reasonProtected    = "can't set protected config"
 )
 
-// Names of settings that nodes tell each other.
+// These internal settings are used to share state between nodes.
 const (
 	SnapshotLineage = "snapshot-lineage" // the snapshots that the cluster's data descends from
-	LastSave        = "last-save"        // as Saved.String writes it
+	LastSave        = "last-save"        // in the format of SaveRecord.String
 )
 
-// DefaultStallTimeout is the default of stall-timeout, in seconds. It is far longer than any ordinary command blocks a
-// loop or shard, even on an overloaded machine, because a needless failover restarts the node.
+// DefaultStallTimeout is the default of stall-timeout, in seconds. It is far longer than any ordinary command blocks an
+// event loop or shard, even on an overloaded machine, because an unnecessary failover restarts the node.
 const DefaultStallTimeout = 20
 
-// CatalogOnly names the settings that only the catalog obeys. A value given at start-up has an effect only on the node
+// CatalogOnly lists the settings that only the catalog uses. A value given at startup takes effect only on the node
 // that bootstraps the cluster.
 var CatalogOnly = []string{"replace-after", "rebalance-min-ops"}
 
@@ -80,10 +80,10 @@ var (
 	anyBytes = integer{min: 0, max: math.MaxInt64, memory: true}
 )
 
-// table is every parameter there is. Those of a node, its addresses, threads and log,
-// say so; all others are the cluster's.
+// parameters lists every parameter. Node-local ones, such as addresses, threads and logging, are marked with scopeNode,
+// and all others are cluster-wide.
 var parameters = slices.Concat([]parameter{
-	// Who may connect, and how much each may take.
+	// Access control and per-client limits.
 	{name: "bind", scope: scopeNode, kind: plainText{}, defaultValue: "127.0.0.1", fixedReason: reasonFixedAddress},
 	{name: "port", scope: scopeNode, kind: integer{min: 0, max: 65535}, defaultValue: "6379", fixedReason: "Unable to listen on this port: " + reasonFixedAddress},
 	{name: "cluster-mode-port", scope: scopeNode, kind: integer{min: 0, max: 65535}, defaultValue: "0", fixedReason: reasonFixedAddress},
@@ -94,10 +94,14 @@ var parameters = slices.Concat([]parameter{
 	{name: "aclfile", scope: scopeNode, kind: plainText{}, immutable: true},
 	{name: "acl-pubsub-default", kind: enum{"allchannels", "resetchannels"}, defaultValue: "resetchannels"},
 	{name: "acllog-max-len", kind: anyLong, defaultValue: "128"},
-	{name: "auth-max-failures", kind: integer{max: 1000}, defaultValue: "30"}, // different wrong passwords a minute, by address and node; 0: any number
-	{name: "auth-timeout", kind: anyInt, defaultValue: "30"},                  // seconds that a client has to authenticate; 0: no limit
-	{name: "alert-webhook", kind: plainText{}},                                // gets a POST with JSON when something needs a person, see gateway/admin/console
-	{name: "alert-silence", kind: plainText{}},                                // name:unix-time of alerts that nobody is told of until then, with blanks
+	// Distinct wrong passwords per minute, per address and node; 0 means no limit.
+	{name: "auth-max-failures", kind: integer{max: 1000}, defaultValue: "30"},
+	// Seconds within which a client must authenticate; 0 means no limit.
+	{name: "auth-timeout", kind: anyInt, defaultValue: "30"},
+	// Gets a POST with JSON when something needs a person, see gateway/admin/console.
+	{name: "alert-webhook", kind: plainText{}},
+	// Space-separated name:unix-time pairs of alerts that are silenced until that time.
+	{name: "alert-silence", kind: plainText{}},
 	{name: "maxclients", kind: integer{min: 1, max: math.MaxUint32}, defaultValue: "10000"},
 	{name: "timeout", kind: anyInt, defaultValue: "0"},
 	{name: "tcp-keepalive", kind: anyInt, defaultValue: "300"},
@@ -105,12 +109,12 @@ var parameters = slices.Concat([]parameter{
 		defaultValue: "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60"},
 	{name: "client-query-buffer-limit", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true}, defaultValue: "1073741824"},
 	{name: "proto-max-bulk-len", kind: integer{min: 1 << 20, max: math.MaxInt64, memory: true}, defaultValue: "536870912"},
-	{name: "proto-max-reply-len", kind: anyBytes, defaultValue: "0"}, // 0: derived from maxmemory, see Store.maxReply
+	{name: "proto-max-reply-len", kind: anyBytes, defaultValue: "0"}, // 0 derives it from maxmemory; see Store.maxReply
 	{name: "enable-debug-command", scope: scopeNode, kind: enum{"no", "yes", "local"}, defaultValue: "no", immutable: true},
 	{name: "unixsocket", scope: scopeNode, kind: plainText{}, immutable: true},
 	{name: "unixsocketperm", scope: scopeNode, kind: fileMode{}, defaultValue: "0", immutable: true},
 
-	// The node.
+	// General node settings.
 	{name: "databases", kind: integer{min: 1, max: 16}, defaultValue: "16", immutable: true, fixedReason: reasonDatabases, noEffectReason: reasonDatabases},
 	{name: "loglevel", scope: scopeNode, kind: levelNames(), defaultValue: "notice"},
 	{name: "io-threads", scope: scopeNode, kind: integer{min: 1, max: 1024}, defaultValue: "1", immutable: true},
@@ -121,7 +125,7 @@ var parameters = slices.Concat([]parameter{
 	{name: "daemonize", scope: scopeNode, kind: boolean{}, defaultValue: "no", immutable: true},
 	{name: "pidfile", scope: scopeNode, kind: plainText{}, immutable: true},
 	{name: "logfile", scope: scopeNode, kind: plainText{}, immutable: true},
-	{name: "log-format", scope: scopeNode, kind: enum{"text", "json"}, defaultValue: "text", fixedReason: "the log keeps its form while the node runs"},
+	{name: "log-format", scope: scopeNode, kind: enum{"text", "json"}, defaultValue: "text", fixedReason: "the log format cannot change while the node is running"},
 	{name: "syslog-enabled", scope: scopeNode, kind: boolean{}, defaultValue: "no", immutable: true},
 	{name: "syslog-ident", scope: scopeNode, kind: plainText{}, defaultValue: "redis", immutable: true},
 	{name: "syslog-facility", scope: scopeNode, kind: enum{"user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"}, defaultValue: "local0", immutable: true},
@@ -130,11 +134,11 @@ var parameters = slices.Concat([]parameter{
 	{name: "tracking-table-max-keys", kind: anyLong, defaultValue: "1000000"},
 	{name: "busy-reply-threshold", alias: "lua-time-limit", kind: anyLong, defaultValue: "5000"},
 	{name: "notify-keyspace-events", kind: keyspaceEvents{}},
-	{name: "dynamic-hz", kind: boolean{}, defaultValue: "yes", noEffectReason: "the shards' cycle does more work by itself where there is more"},
-	{name: "activerehashing", kind: boolean{}, defaultValue: "yes", noEffectReason: "tables grow a little with each insertion, never in the background"},
-	{name: "active-expire-effort", kind: integer{min: 1, max: 10}, defaultValue: "1", noEffectReason: "a hint on how soon expired keys free their memory"},
+	{name: "dynamic-hz", kind: boolean{}, defaultValue: "yes", noEffectReason: "background work always adapts to the load"},
+	{name: "activerehashing", kind: boolean{}, defaultValue: "yes", noEffectReason: "tables grow incrementally on insertion, never in the background"},
+	{name: "active-expire-effort", kind: integer{min: 1, max: 10}, defaultValue: "1", noEffectReason: "it is only a hint about how quickly expired keys are freed"},
 
-	// Where clients are told that the node is.
+	// Addresses advertised to clients.
 	{name: "cluster-announce-ip", scope: scopeNode, kind: hostName{catalog.MaxText}, fixedReason: reasonFixedAddress},
 	{name: "cluster-announce-hostname", scope: scopeNode, kind: hostName{catalog.MaxHost}, fixedReason: reasonFixedAddress},
 	{name: "cluster-announce-port", scope: scopeNode, kind: anyPort, defaultValue: "0", fixedReason: reasonFixedAddress},
@@ -148,7 +152,7 @@ var parameters = slices.Concat([]parameter{
 	{name: "hash-max-listpack-entries", alias: "hash-max-ziplist-entries", kind: anyLong, defaultValue: "512"},
 	{name: "hash-max-listpack-value", alias: "hash-max-ziplist-value", kind: anyBytes, defaultValue: "64"},
 	{name: "list-max-listpack-size", alias: "list-max-ziplist-size", kind: integer{min: math.MinInt32, max: math.MaxInt32}, defaultValue: "-2"},
-	{name: "list-compress-depth", kind: anyInt, defaultValue: "0", noEffectReason: "a hint on memory: lists are not compressed"},
+	{name: "list-compress-depth", kind: anyInt, defaultValue: "0", noEffectReason: "lists are never compressed"},
 	{name: "set-max-intset-entries", kind: anyLong, defaultValue: "512"},
 	{name: "zset-max-listpack-entries", alias: "zset-max-ziplist-entries", kind: anyLong, defaultValue: "128"},
 	{name: "zset-max-listpack-value", alias: "zset-max-ziplist-value", kind: anyBytes, defaultValue: "64"},
@@ -178,7 +182,8 @@ var parameters = slices.Concat([]parameter{
 	{name: "dir", scope: scopeNode, kind: plainText{}, fixedReason: reasonProtected},
 	{name: "dbfilename", scope: scopeNode, kind: fileName{}, defaultValue: "dump.rdb", fixedReason: reasonProtected},
 	{name: "appendonly", scope: scopeNode, kind: boolean{}, defaultValue: "no", fixedReason: "restart the node with --appendonly yes or no"},
-	{name: "appendfilename", scope: scopeNode, kind: fileName{}, defaultValue: "appendonly.aof", immutable: true}, // where a Redis has left its log
+	// Locates an existing Redis AOF.
+	{name: "appendfilename", scope: scopeNode, kind: fileName{}, defaultValue: "appendonly.aof", immutable: true},
 	{name: "appenddirname", scope: scopeNode, kind: fileName{}, defaultValue: "appendonlydir", immutable: true},
 	{name: "appendfsync", kind: enum{"everysec", "always", "no"}, defaultValue: "everysec"},
 	{name: "no-appendfsync-on-rewrite", kind: boolean{}, defaultValue: "no", noEffectReason: reasonRedisFiles},
@@ -190,14 +195,15 @@ var parameters = slices.Concat([]parameter{
 	{name: "rdb-save-incremental-fsync", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonRedisFiles},
 	{name: "rdbcompression", kind: boolean{}, defaultValue: "yes"},
 	{name: "stop-writes-on-bgsave-error", kind: boolean{}, defaultValue: "yes"},
-	{name: "sanitize-dump-payload", kind: enum{"no", "yes", "clients"}, defaultValue: "no", noEffectReason: "payloads and files are always checked, whatever it says"},
+	{name: "sanitize-dump-payload", kind: enum{"no", "yes", "clients"}, defaultValue: "no", noEffectReason: "payloads and files are always validated"},
 
-	// Replication. Where there are too few copies a demand for some stops all writes, as in Redis.
+	// Replication. As in Redis, all writes are rejected while there are fewer replicas than min-replicas-to-write.
 	{name: "replication-factor", kind: integer{min: 1, max: topology.MaxReplicationFactor}, defaultValue: strconv.Itoa(topology.DefaultReplicationFactor)},
 	{name: "replace-after", kind: integer{max: math.MaxInt32}, defaultValue: strconv.Itoa(topology.DefaultReplaceAfter)},
-	// The seconds for which an event loop or shard may be blocked before its node fails over; 0 means never.
+	// Seconds for which an event loop or shard may be blocked before its node fails over; 0 means never.
 	{name: "stall-timeout", kind: integer{max: math.MaxInt32}, defaultValue: strconv.Itoa(DefaultStallTimeout)},
-	{name: "rebalance-min-ops", kind: anyLong, defaultValue: strconv.Itoa(topology.DefaultRebalanceOps)}, // 0: no shard moves for its commands
+	// 0 disables rebalancing by command rate.
+	{name: "rebalance-min-ops", kind: anyLong, defaultValue: strconv.Itoa(topology.DefaultRebalanceOps)},
 	{name: "min-replicas-to-write", alias: "min-slaves-to-write", kind: anyInt, defaultValue: "0"},
 	{name: "min-replicas-max-lag", alias: "min-slaves-max-lag", kind: anyInt, defaultValue: "10"},
 	{name: Upstream, kind: plainText{}, internal: true},
@@ -207,14 +213,14 @@ var parameters = slices.Concat([]parameter{
 	{name: "replica-serve-stale-data", alias: "slave-serve-stale-data", kind: boolean{}, defaultValue: "yes"},
 	{name: "replica-read-only", alias: "slave-read-only", kind: boolean{}, defaultValue: "yes"},
 	{name: "repl-backlog-size", kind: integer{min: 1, max: math.MaxInt64, memory: true}, defaultValue: "1048576",
-		noEffectReason: "the backlog of a replica is all that it has not acknowledged, up to client-output-buffer-limit"},
+		noEffectReason: "the backlog holds everything that a downstream server has not acknowledged, up to client-output-buffer-limit"},
 	{name: "repl-backlog-ttl", kind: anyLong, defaultValue: "3600"},
 	{name: "repl-diskless-sync", kind: boolean{}, defaultValue: "yes", noEffectReason: reasonOwnSnapshot},
 	{name: "repl-diskless-sync-delay", kind: anyInt, defaultValue: "5", noEffectReason: reasonOwnSnapshot},
 	{name: "repl-ping-replica-period", alias: "repl-ping-slave-period", kind: integer{min: 1, max: math.MaxInt32}, defaultValue: "10"},
 	{name: "repl-timeout", kind: integer{min: 1, max: math.MaxInt32}, defaultValue: "60"},
 
-	// Logs and monitors.
+	// Slow log and latency monitoring.
 	{name: "slowlog-log-slower-than", kind: integer{min: -1, max: math.MaxInt64}, defaultValue: "10000"},
 	{name: "slowlog-max-len", kind: anyLong, defaultValue: "128"},
 	{name: "latency-monitor-threshold", kind: anyLong, defaultValue: "0"},

@@ -10,11 +10,11 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// Names of the settings by which nodes tell each other what the cluster follows.
+// These internal settings distribute the source and state of an import to all nodes.
 const (
-	Upstream = "master" // a session.Master as JSON, or empty
-	// MasterState is the master's ID, a session.MasterState and a nonce, with spaces. It is a setting of its own, so that late news of a link
-	// cannot bring back a master that was given up.
+	Upstream = "master" // a session.Upstream as JSON, or empty
+	// UpstreamState holds the import's ID, a session.UpstreamState and a nonce, separated by spaces. It is a separate
+	// setting so that a delayed state update cannot restore an import that has been stopped.
 	UpstreamState = "master-state"
 )
 
@@ -40,7 +40,7 @@ func (s *Store) upstream() *session.Upstream {
 	return m
 }
 
-// shown returns a value as CONFIG GET shows it.
+// displayValue returns a parameter's value as CONFIG GET reports it.
 func (s *Store) displayValue(p *parameter) string {
 	if p.name == "replicaof" {
 		if m := s.upstream(); m != nil {

@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// DefaultSave is Redis's: after an hour if anything has changed, after five minutes if 100 keys have, and after one if
-// 10,000 have.
+// DefaultSave holds the default save points of Redis: after an hour if there was any change, after five minutes if
+// there were 100 changes, and after one minute if there were 10,000.
 const DefaultSave = "3600 1 300 100 60 10000"
 
-// Saving is how the keys are saved in a file.
+// Persistence holds the settings and state for snapshots and the on-disk log.
 type Persistence struct {
 	Points     []SavePoint
 	StopWrites bool // stop-writes-on-bgsave-error
@@ -20,32 +20,33 @@ type Persistence struct {
 	Last       SaveRecord
 }
 
-// Refuses tells whether writes are to be refused, as they could not be saved.
+// RejectsWrites reports whether writes must be rejected because the last save failed.
 func (s *Persistence) RejectsWrites() bool { return s.StopWrites && len(s.Points) > 0 && s.Last.Failed }
 
-// LogSettings are those of the log on the disk of a node with --dir.
+// LogSettings holds the settings for the on-disk log of a node that was started with --dir.
 type LogSettings struct {
 	Sync string // appendfsync
-	// Checkpoints replace the log once it has Least bytes, and Growth per cent more than the last ones; Growth 0: only
-	// when they are asked for.
+	// Checkpoints replace the log once it is at least MinBytes long and GrowthPercent larger than the previous
+	// checkpoints. If GrowthPercent is 0, checkpoints are written only on request.
 	GrowthPercent, MinBytes int64
 }
 
-// Saved tells of the last time that a node of the cluster has saved all keys.
+// SaveRecord describes the last successful save by any node of the cluster.
 type SaveRecord struct {
-	At       int64  // Unix seconds, 0: never
+	At       int64  // Unix seconds, or 0 if there has been no save
 	Changes  uint64 // the sum of the shards' change counters and the version of the function libraries
 	Sequence int64  // orders the snapshots of the cluster, even if the clocks of its nodes disagree
-	Failed   bool   // it was tried again since, in vain
+	Failed   bool   // a later save attempt has failed
 }
 
 func (s SaveRecord) String() string {
 	return fmt.Sprintf("%d %d %d %t", s.At, s.Changes, s.Sequence, s.Failed)
 }
 
-// readSaved reads what String has written.
+// parseSaveRecord parses the output of SaveRecord.String.
 func parseSaveRecord(text string) (s SaveRecord) {
-	_, _ = fmt.Sscanf(text, "%d %d %d %t", &s.At, &s.Changes, &s.Sequence, &s.Failed) // nothing: it was never saved
+	// An empty string yields the zero value.
+	_, _ = fmt.Sscanf(text, "%d %d %d %t", &s.At, &s.Changes, &s.Sequence, &s.Failed)
 	return s
 }
 
@@ -60,7 +61,7 @@ func (s *Store) persistence() *Persistence {
 	}
 }
 
-// savePoints is save: pairs of seconds and changes, "" for none.
+// savePoints is the kind for the save setting: pairs of seconds and changes, or "" for none.
 type savePoints struct{}
 
 func (savePoints) parse(_ value, text string) (value, string) {
@@ -70,10 +71,10 @@ func (savePoints) parse(_ value, text string) (value, string) {
 	return value{text: text}, ""
 }
 
-// SavePoint tells to save if that many keys have changed and the last save is so many seconds ago.
+// SavePoint triggers a save once Seconds have passed since the last save and there have been at least Changes changes.
 type SavePoint struct{ Seconds, Changes int64 }
 
-// SavePoints reads a value of save.
+// ParseSavePoints parses a value of the save setting.
 func ParseSavePoints(text string) (points []SavePoint, ok bool) {
 	if text == "" {
 		return nil, true

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// holder keeps what a Store has applied.
+// fakeNode records the snapshots that a Store applies.
 type fakeNode struct {
 	last  *Snapshot
 	times int
@@ -19,7 +19,7 @@ type fakeNode struct {
 
 func (h *fakeNode) Apply(n *Snapshot) { h.last, h.times = n, h.times+1 }
 
-// mostClients is what the machine of these tests can take.
+// clientCapacity is the maximum number of clients that fakeNode supports.
 const clientCapacity = 3_000_000
 
 func (h *fakeNode) ClientCapacity(n int64) int64 { return min(n, clientCapacity) }
@@ -58,13 +58,13 @@ func TestSetIsAllOrNothing(t *testing.T) {
 	s, h := newStore(t, nil)
 	applied := h.times
 	if err := set(s, "timeout", "7", "maxclients", "0"); err == "" {
-		t.Fatal("a pair with a bad value was taken")
+		t.Fatal("an invalid value was accepted")
 	}
 	if got := get(s, "timeout", "maxclients"); got != "timeout=0 maxclients=10000" {
-		t.Errorf("after a refusal: %s", got)
+		t.Errorf("after a rejected CONFIG SET: %s", got)
 	}
 	if h.times != applied {
-		t.Error("a refusal was applied")
+		t.Error("a rejected CONFIG SET was applied")
 	}
 	if err := set(s, "timeout", "7", "maxclients", "5"); err != "" {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 			t.Errorf("CONFIG SET %q: %q, want %q", c.args, got, c.want)
 		}
 		if after := get(s, "*"); after != before {
-			t.Errorf("CONFIG SET %q was refused and changed something", c.args)
+			t.Errorf("CONFIG SET %q was rejected but changed a setting", c.args)
 		}
 	}
 }
@@ -129,20 +129,20 @@ func TestCurrentValueIsAlwaysAccepted(t *testing.T) {
 			continue
 		}
 		if err := set(s, p.name, s.Value(p.name)); err != "" {
-			t.Errorf("%s set to its own value: %s", p.name, err)
+			t.Errorf("setting %s to its current value failed: %s", p.name, err)
 		}
 	}
 }
 
-// obeyedElsewhere are parameters whose values are read where they are needed: by the cluster's catalog, the page, INFO,
-// and links to other servers.
+// readOnDemand lists the parameters that are not part of a Snapshot, because they are read where they are needed: by
+// the catalog, the console, INFO, and connections to other servers.
 var readOnDemand = map[string]bool{"replication-factor": true, "replace-after": true, "alert-webhook": true, "alert-silence": true, "rebalance-min-ops": true,
 	"stall-timeout":      true,
 	"rdbcompression":     true,
 	"shutdown-on-sigint": true, "shutdown-on-sigterm": true, "cluster-preferred-endpoint-type": true, "sentinel-master-name": true,
 	"latency-tracking-info-percentiles": true, "tls-client-cert-file": true, "tls-client-key-file": true, "tls-replication": true}
 
-// A value that a parameter takes must have an effect, or the table says why not.
+// Every parameter that can be changed either has an effect or documents why it has none.
 func TestEveryMutableParameterHasEffectOrReason(t *testing.T) {
 	for i := range parameters {
 		p := &parameters[i]
@@ -154,7 +154,7 @@ func TestEveryMutableParameterHasEffectOrReason(t *testing.T) {
 		effective := false
 		for _, other := range otherValues(p) {
 			args := []string{p.name, other}
-			if p.name == "min-replicas-max-lag" { // with min-replicas-to-write only
+			if p.name == "min-replicas-max-lag" { // has an effect only together with min-replicas-to-write
 				set(s, "min-replicas-to-write", "1")
 				before = h.last
 			}
@@ -165,7 +165,7 @@ func TestEveryMutableParameterHasEffectOrReason(t *testing.T) {
 			effective = effective || !reflect.DeepEqual(before, h.last)
 		}
 		if !effective {
-			t.Errorf("%s is taken, but changes nothing and says no reason", p.name)
+			t.Errorf("%s can be changed, but has neither an effect nor a noEffectReason", p.name)
 		}
 	}
 }
@@ -213,7 +213,7 @@ func TestAliasSetsSameParameter(t *testing.T) {
 		t.Fatal(err)
 	}
 	if h.last.Engine.HashMaxEntries != 3 || s.Value("hash-max-listpack-entries") != "3" {
-		t.Errorf("entries %d, shown %s", h.last.Engine.HashMaxEntries, s.Value("hash-max-listpack-entries"))
+		t.Errorf("HashMaxEntries = %d and CONFIG GET returns %s, want 3", h.last.Engine.HashMaxEntries, s.Value("hash-max-listpack-entries"))
 	}
 }
 
@@ -227,7 +227,7 @@ func TestMemoryValues(t *testing.T) {
 	}
 	for _, text := range []string{"", "-1", "b", "1x", "1 kb", "1.5gb", "99999999999999999999"} {
 		if n, ok := ParseMemory(text); ok {
-			t.Errorf("%q was read as %d", text, n)
+			t.Errorf("invalid value %q was parsed as %d", text, n)
 		}
 	}
 }
@@ -270,7 +270,7 @@ func TestStartValues(t *testing.T) {
 		t.Error(got)
 	}
 	if _, err := New(map[string]string{"maxclients": "0"}, h); err == nil {
-		t.Error("started with maxclients 0")
+		t.Error("New accepted maxclients 0")
 	}
 }
 
@@ -281,13 +281,12 @@ func TestDefaultsMatchEngineDefaults(t *testing.T) {
 	}
 }
 
-// The settings of one node: its addresses, threads and log, and what it cannot change
-// while it runs.
+// Addresses, threads, logging and the settings that are fixed at startup are node-local. The others are cluster-wide.
 func TestScopes(t *testing.T) {
 	s, _ := newStore(t, nil)
 	for want, names := range map[scope]string{
 		scopeNode:    "bind port aclfile enable-debug-command unixsocket loglevel logfile io-threads dir appendonly cluster-announce-port",
-		scopeCluster: "requirepass protected-mode maxmemory save appendfsync copies notify-keyspace-events sentinel-master-name",
+		scopeCluster: "requirepass protected-mode maxmemory save appendfsync replication-factor notify-keyspace-events sentinel-master-name",
 	} {
 		for name := range strings.FieldsSeq(names) {
 			if s.params[name].scope != want {
@@ -324,7 +323,7 @@ func TestSplit(t *testing.T) {
 		}
 	}
 	if h.times != applied || s.Value("loglevel") != "notice" || s.Value("maxmemory") != "0" {
-		t.Error("Split has changed something")
+		t.Error("Split changed a setting")
 	}
 }
 
@@ -335,7 +334,7 @@ func TestAdopt(t *testing.T) {
 	err := s.Adopt(all)
 	for _, name := range []string{"nothing", "loglevel", "hz", "databases", "maxmemory"} {
 		if err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("the error does not tell of %s: %v", name, err)
+			t.Errorf("the error does not mention %s: %v", name, err)
 		}
 	}
 	if got := get(s, "maxclients", "timeout", "loglevel", "hz", "databases", "maxmemory"); got != "maxclients=7 timeout=3 loglevel=notice hz=10 databases=16 maxmemory=0" {
@@ -346,18 +345,17 @@ func TestAdopt(t *testing.T) {
 	}
 	s.Adopt(all)
 	if h.times != applied+1 {
-		t.Error("what is so already is applied again")
+		t.Error("unchanged settings were applied again")
 	}
 	if err := s.Adopt([]string{"maxmemory", "1", "maxmemory-policy", "allkeys-lru"}); err != nil || h.last.Limits.MaxMemory != 1 {
 		t.Errorf("%v, %+v", err, h.last.Limits)
 	}
 }
 
-// What the cluster has set goes for a node that can take fewer clients, too: as far as it
-// can.
+// A node that cannot support the cluster's maxclients adopts the setting anyway, and applies it up to its own capacity.
 func TestAdoptMaxClientsAboveCapacity(t *testing.T) {
 	s, h := newStore(t, nil)
 	if err := s.Adopt([]string{"maxclients", "4000000"}); err == nil || h.last.Limits.MaxClients != clientCapacity || s.Value("maxclients") != "4000000" {
-		t.Errorf("%v, %d clients", err, h.last.Limits.MaxClients)
+		t.Errorf("error: %v, MaxClients = %d", err, h.last.Limits.MaxClients)
 	}
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Snapshot is the settings as those read them who obey them.
+// Snapshot is an immutable copy of the settings, in the form that each component uses.
 type Snapshot struct {
 	Limits      *session.Limits
 	Engine      *engine.Config
-	Level       slog.Level // of loglevel
+	Level       slog.Level // from loglevel
 	Persistence *Persistence
 	TLS         certs.Options
-	Users       acl.Stored // the Machine makes Limits.Users of it
-	// Ineffective lists the settings that have just changed although nothing obeys them. CONFIG SET accepts them for
-	// the sake of existing tools, and its reply cannot carry a warning, so the node logs one.
+	Users       acl.Stored // the Node derives Limits.Users from this
+	// Ineffective lists the settings that have just changed but have no effect. CONFIG SET accepts them for
+	// compatibility with existing tools. Its reply cannot carry a warning, so the node logs one.
 	Ineffective []Description
 }
 
@@ -55,8 +55,8 @@ func (s *Store) limits() *session.Limits {
 	}
 }
 
-// replicas returns how many copies each key must have so that it may be written. A copy that lags is none, so
-// min-replicas-max-lag only switches that off.
+// minReplicas returns the number of in-sync replicas that every key needs before writes are accepted. A lagging replica
+// is never in sync, so the only effect of min-replicas-max-lag is that 0 disables the check.
 func (s *Store) minReplicas() int {
 	if s.number("min-replicas-max-lag") == 0 {
 		return 0
@@ -64,13 +64,13 @@ func (s *Store) minReplicas() int {
 	return int(s.number("min-replicas-to-write"))
 }
 
-// minImpliedClientMemory is the least that clients may use together if maxmemory is set and maxmemory-clients is not.
+// minImpliedClientMemory is the lowest limit on total client memory when maxmemory is set and maxmemory-clients is not.
 const minImpliedClientMemory = 64 << 20
 
-// clientMemory returns how many bytes all clients' buffers may take, 0: any number. Client memory does not count toward
-// maxmemory, so a node with maxmemory always has a limit for it.
+// clientMemory returns the limit on total client memory in bytes, or 0 for no limit. Client memory does not count
+// toward maxmemory, so a node with maxmemory always has a separate limit for it.
 func (s *Store) clientMemory() int64 {
-	const minBytes = 128 << 10 // with less nobody could speak to the node, as Redis has it
+	const minBytes = 128 << 10 // as in Redis; a lower limit would make the node unusable
 	n := s.number("maxmemory-clients")
 	if n < 0 {
 		n = int64(float64(s.number("maxmemory")) * float64(-n) / 100)
@@ -100,7 +100,7 @@ func (s *Store) maxReply() int {
 func (s *Store) engine() *engine.Config {
 	policy := keyspace.ParsePolicy(s.text("maxmemory-policy"))
 	lfu, importing := policy.LFU(), s.upstream() != nil
-	if importing { // the master evicts
+	if importing { // the upstream server decides what to evict
 		policy = keyspace.ParsePolicy("noeviction")
 	}
 	return &engine.Config{

@@ -14,27 +14,27 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Store is a node's settings. It is safe for concurrent use.
+// Store holds a node's settings. It is safe for concurrent use.
 type Store struct {
 	mu     sync.Mutex
 	params map[string]*parameter // by name and by alias
 	values map[*parameter]value
-	names  []string // of params, sorted
+	names  []string // sorted names that wildcard patterns can match
 	node   Node
 	file   fileState
 }
 
-// Machine is what settings are for: a node, on a machine that has limits of its own.
+// Node is the node that a Store configures. Its machine may impose additional limits.
 type Node interface {
-	// Apply obeys the settings. It is given the whole at once and after each change,
-	// one call at a time.
+	// Apply puts a complete set of settings into effect. It is called once initially and after every change, never
+	// concurrently.
 	Apply(*Snapshot)
-	// Clients returns how many clients can be connected at once if n are asked for.
+	// ClientCapacity returns how many of n requested client connections the machine can support.
 	ClientCapacity(n int64) int64
 }
 
-// New returns the settings of a node, with start, which may name any parameter,
-// in place of defaults.
+// New returns a Store with the default settings, overridden by start, which may name any parameter. It applies the
+// settings to m, or returns a *StartError if a value is invalid.
 func New(start map[string]string, m Node) (*Store, error) {
 	s := &Store{params: map[string]*parameter{}, values: map[*parameter]value{}, node: m}
 	for i := range parameters {
@@ -59,15 +59,15 @@ func New(start map[string]string, m Node) (*Store, error) {
 	return s, nil
 }
 
-// About is what a person wants to know of a setting beside its value.
+// Metadata describes a setting for display to users.
 type Metadata struct {
 	Default string `json:"default"`
-	PerNode bool   `json:"of_node"` // each node has its own
-	Fixed   bool   `json:"fixed"`   // CONFIG SET does not change it
-	Ignored string `json:"ignored"` // why it has no effect, "": it has
+	PerNode bool   `json:"of_node"` // each node has its own value
+	Fixed   bool   `json:"fixed"`   // CONFIG SET cannot change it
+	Ignored string `json:"ignored"` // why it has no effect, or "" if it has one
 }
 
-// Describe returns all settings by their names, without aliases.
+// Describe returns the metadata of all settings by name, excluding aliases.
 func Describe() map[string]Metadata {
 	all := map[string]Metadata{}
 	for i := range parameters {
@@ -78,7 +78,8 @@ func Describe() map[string]Metadata {
 	return all
 }
 
-// Refusal returns why CONFIG SET would refuse a value for a parameter that there is, "" if it would not.
+// Validate returns the reason why text is not a valid value for the named parameter, or "" if it is valid. The
+// parameter must exist.
 func Validate(name, text string) (reason string) {
 	for i := range parameters {
 		if parameters[i].name == name {
@@ -88,25 +89,24 @@ func Validate(name, text string) (reason string) {
 	return reason
 }
 
-// StartError tells of a start value that cannot be.
+// StartError reports an invalid value given at startup.
 type StartError struct{ Name, Value, Reason string }
 
 func (e *StartError) Error() string { return e.Name + " " + e.Value + ": " + e.Reason }
 
-// Value returns the value of a parameter as CONFIG GET shows it. The name is
-// the program's own, so it is there.
+// Value returns the current value of a parameter as text. It panics if the parameter does not exist, so name must not
+// come from a client.
 func (s *Store) Value(name string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.params[name]
 	if p == nil {
-		panic("settings: no parameter " + name)
+		panic("config: unknown parameter " + name)
 	}
 	return s.values[p].text
 }
 
-// Get implements session.Config. A name without wildcards is shown as it was
-// asked for.
+// Get implements session.Config. A name without wildcards is returned as the client spelled it.
 func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -132,7 +132,7 @@ func (s *Store) Get(patterns [][]byte) []session.ConfigPair {
 	return found
 }
 
-// Set implements session.Config: all pairs of name and value are taken, or none.
+// Set implements session.Config. It applies either all pairs or none.
 func (s *Store) Set(pairs [][]byte) reply.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,9 +175,9 @@ func (s *Store) Split(pairs [][]byte) (clusterWide []string, local [][]byte, err
 	return clusterWide, local, ""
 }
 
-// Adopt implements session.Config. What the cluster has set goes before what the node
-// was started with. Whether values go together was looked at by the
-// node that has set them; what two have set at the same time all take alike.
+// Adopt implements session.Config. Cluster-wide values take precedence over the node's startup values. Adopt does not
+// check values for conflicts, because the node that set them has done so, and because all nodes must end up with the
+// same result of concurrent changes.
 func (s *Store) Adopt(pairs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,7 +190,7 @@ func (s *Store) adopt(pairs []string) error {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		p := s.params[pairs[i]]
 		if p == nil || p.scope == scopeNode || p.immutable {
-			errs = append(errs, fmt.Errorf("%s is no setting of the cluster in this version", oneLine(pairs[i])))
+			errs = append(errs, fmt.Errorf("%s is not a cluster-wide setting in this version", oneLine(pairs[i])))
 			continue
 		}
 		v, reason := p.kind.parse(values[p], pairs[i+1])
@@ -204,7 +204,7 @@ func (s *Store) adopt(pairs []string) error {
 		values[p] = v
 	}
 	if n := values[s.params["maxclients"]].n; s.node.ClientCapacity(n) < n {
-		errs = append(errs, fmt.Errorf("maxclients: this node can take %d, as its `ulimit -n` is low", s.node.ClientCapacity(n)))
+		errs = append(errs, fmt.Errorf("maxclients: this node is limited to %d clients by `ulimit -n`", s.node.ClientCapacity(n)))
 	}
 	if !maps.Equal(values, s.values) {
 		s.apply(values)
@@ -212,7 +212,8 @@ func (s *Store) adopt(pairs []string) error {
 	return errors.Join(errs...)
 }
 
-// changed returns what the pairs change, in their order, and the values after them.
+// applyPairs validates pairs against a copy of the current values. It returns the affected parameters in argument
+// order, and the resulting values.
 func (s *Store) applyPairs(pairs [][]byte) ([]*parameter, map[*parameter]value, reply.Error) {
 	if len(pairs)%2 != 0 {
 		return nil, nil, reply.ErrSyntax
@@ -244,7 +245,7 @@ func (s *Store) applyPairs(pairs [][]byte) ([]*parameter, map[*parameter]value, 
 	return changes, values, ""
 }
 
-// find looks up the names of pairs, and refuses those that cannot be set.
+// lookupSettable returns the parameters named in pairs, or an error if one of them cannot be set.
 func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
 	var found []*parameter
 	for i := 0; i < len(pairs); i += 2 {
@@ -265,8 +266,8 @@ func (s *Store) lookupSettable(pairs [][]byte) ([]*parameter, reply.Error) {
 	return found, ""
 }
 
-// conflict names a value that does not go together with another, or with the machine,
-// and why.
+// checkCapacity returns the name of a setting whose new value the machine cannot support, and the reason. Both are
+// empty if there is none.
 func (s *Store) checkCapacity(values map[*parameter]value) (name, reason string) {
 	clients := s.params["maxclients"]
 	if n := values[clients].n; values[clients] != s.values[clients] && s.node.ClientCapacity(n) < n {
@@ -279,7 +280,7 @@ func errConfigSet(name, reason string) reply.Error {
 	return reply.Error("ERR CONFIG SET failed (possibly related to argument '" + oneLine(name) + "') - " + reason)
 }
 
-// oneLine keeps a client's word from ending the error line early.
+// oneLine replaces CR and LF with spaces so that client input cannot terminate an error line early.
 func oneLine(word string) string {
 	return strings.NewReplacer("\r", " ", "\n", " ").Replace(word)
 }

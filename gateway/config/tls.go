@@ -9,28 +9,30 @@ import (
 	"github.com/troupedb/troupe/gateway/certs"
 )
 
-const reasonNoPassphrase = "a key with a passphrase is refused, whatever it says"
+const reasonNoPassphrase = "passphrase-protected keys are not supported"
 
-// tlsTable is the parameters of TLS for clients. Each node has its own, as it has its own files.
+// tlsParameters lists the TLS parameters for client connections. Most are node-local, because each node has its own
+// certificate files.
 var tlsParameters = []parameter{
 	{name: "tls-port", scope: scopeNode, kind: integer{max: 65535}, defaultValue: "0", fixedReason: reasonFixedAddress},
-	{name: "tls-cluster", scope: scopeNode, kind: boolean{}, defaultValue: "no", fixedReason: "ports cannot change while the node runs"},
+	{name: "tls-cluster", scope: scopeNode, kind: boolean{}, defaultValue: "no", fixedReason: "ports cannot change while the node is running"},
 	{name: "tls-cert-file", scope: scopeNode, kind: plainText{}},
 	{name: "tls-key-file", scope: scopeNode, kind: plainText{}},
 	{name: "tls-ca-cert-file", scope: scopeNode, kind: plainText{}},
 	{name: "tls-ca-cert-dir", scope: scopeNode, kind: plainText{}},
 	{name: "tls-client-cert-file", scope: scopeNode, kind: plainText{}},
 	{name: "tls-client-key-file", scope: scopeNode, kind: plainText{}},
-	{name: "tls-replication", kind: boolean{}, defaultValue: "no"}, // the cluster's, as any node may follow a master
+	// Cluster-wide, because any node may connect to the upstream server.
+	{name: "tls-replication", kind: boolean{}, defaultValue: "no"},
 	{name: "tls-auth-clients", scope: scopeNode, kind: enum{"no", "yes", "optional"}, defaultValue: "yes"},
 	{name: "tls-protocols", scope: scopeNode, kind: plainText{}},
 	{name: "tls-ciphers", scope: scopeNode, kind: plainText{}},
 	{name: "tls-ciphersuites", scope: scopeNode, kind: plainText{}},
 	{name: "tls-session-caching", scope: scopeNode, kind: boolean{}, defaultValue: "yes"},
 	{name: "tls-session-cache-timeout", scope: scopeNode, kind: anyInt, defaultValue: "300"},
-	{name: "tls-session-cache-size", scope: scopeNode, kind: anyInt, defaultValue: "20480", noEffectReason: "clients keep their sessions, as tickets"},
-	{name: "tls-prefer-server-ciphers", scope: scopeNode, kind: boolean{}, defaultValue: "no", noEffectReason: "the node chooses the cipher that is fastest for both"},
-	{name: "tls-dh-params-file", scope: scopeNode, kind: plainText{}, noEffectReason: "keys are exchanged by elliptic curves only"},
+	{name: "tls-session-cache-size", scope: scopeNode, kind: anyInt, defaultValue: "20480", noEffectReason: "sessions are stored by clients, as tickets"},
+	{name: "tls-prefer-server-ciphers", scope: scopeNode, kind: boolean{}, defaultValue: "no", noEffectReason: "the node always chooses the cipher that is fastest for both sides"},
+	{name: "tls-dh-params-file", scope: scopeNode, kind: plainText{}, noEffectReason: "only elliptic-curve key exchange is supported"},
 	{name: "tls-key-file-pass", scope: scopeNode, kind: plainText{}, noEffectReason: reasonNoPassphrase},
 	{name: "tls-client-key-file-pass", scope: scopeNode, kind: plainText{}, noEffectReason: reasonNoPassphrase},
 }
@@ -44,7 +46,8 @@ func (s *Store) tlsOptions(values map[*parameter]value) certs.Options {
 	}
 }
 
-// tlsRefusal tries the settings of TLS if the node uses them and one is set. It names the one that cannot be used, and why.
+// validateTLS tries to load the new TLS settings if the node uses TLS and one of them is being changed. It returns the
+// name of an unusable setting and the reason, or empty strings.
 func (s *Store) validateTLS(changes []*parameter, values map[*parameter]value) (name, reason string) {
 	if !s.enabled("tls-port") && !s.enabled("tls-cluster") || !slices.ContainsFunc(changes, func(p *parameter) bool { return strings.HasPrefix(p.name, "tls-") }) {
 		return "", ""

@@ -7,10 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// superseded is the setting for acl.Stored.Superseded: "yes" or "". A change of requirepass empties it.
+// requirepassSuperseded is the setting that stores acl.Stored.Superseded, as "yes" or "". Changing requirepass clears
+// it.
 const requirepassSuperseded = "requirepass-superseded"
 
-// OfUsers returns the settings that keep users, pairs of name and value.
+// UserSettings returns the settings that store the ACL users, as pairs of name and value.
 func UserSettings(s acl.Stored) []string {
 	flag := ""
 	if s.Superseded {
@@ -23,7 +24,7 @@ func (s *Store) storedUsers() acl.Stored {
 	return acl.Stored{Text: s.text(catalog.UsersSetting), RequirePass: s.text("requirepass"), Superseded: s.text(requirepassSuperseded) != ""}
 }
 
-// SwapSettings implements session.SettingsSwapper, for a node that is in no cluster.
+// SwapSettings implements session.SettingsSwapper for an isolated node.
 func (s *Store) SwapSettings(_ context.Context, before, after []string) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,13 +13,13 @@ type Pool struct {
 	grace time.Duration
 
 	mu        sync.Mutex
-	conns     []*Conn        // the oldest first
-	byHost    map[string]int // how many unprotected connections each remote host has
+	conns     []*Conn        // oldest first
+	byHost    map[string]int // number of unprotected connections per remote host
 	protected int
 }
 
-// New returns a pool for size connections, of which half may be protected. A connection is not evicted before it is
-// as old as grace.
+// New returns a pool that holds up to size connections, of which half may be protected. A connection is never evicted
+// during its grace period.
 func New(size int, grace time.Duration) *Pool {
 	return &Pool{size: size, grace: grace, byHost: map[string]int{}}
 }
@@ -35,7 +35,8 @@ type Conn struct {
 }
 
 // Admit adds a connection. If the pool is full, it closes the oldest unprotected connection of the host that has the
-// most, so that one host's flood does not affect other hosts. It waits for at most the grace period at a time.
+// most connections, so that a flood from one host does not affect other hosts. It blocks while that connection is still
+// within its grace period.
 func (p *Pool) Admit(sock net.Conn) *Conn {
 	c := &Conn{Conn: sock, pool: p}
 	if a, ok := sock.RemoteAddr().(*net.TCPAddr); ok {
@@ -54,10 +55,10 @@ func (p *Pool) Admit(sock net.Conn) *Conn {
 	}
 }
 
-// recheck is how often Admit looks for a free place while all connections are within their grace period.
+// recheckInterval is how often Admit checks for free capacity while it waits for a grace period to end.
 const recheckInterval = 5 * time.Millisecond
 
-// add adds c and returns nil if there is room. Otherwise it returns the connection to evict.
+// tryAdd adds c and returns nil if the pool is not full. Otherwise it returns the connection to evict.
 func (p *Pool) tryAdd(c *Conn) (victim *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -114,7 +115,7 @@ func (c *Conn) remove() bool {
 	return true
 }
 
-// Close closes the connection and frees its place.
+// Close closes the connection and removes it from the pool.
 func (c *Conn) Close() error {
 	defer c.Release()
 	return c.Conn.Close()
@@ -135,7 +136,7 @@ func (c *Conn) Protect() bool {
 	return true
 }
 
-// Unprotect ends the effect of Protect.
+// Unprotect makes the connection eligible for eviction again.
 func (c *Conn) Unprotect() {
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()

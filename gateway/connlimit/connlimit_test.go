@@ -25,7 +25,7 @@ func TestFloodEvictsOnlyItsOwnUnprotectedConnections(t *testing.T) {
 	otherHost, loggedIn := &fakeConn{host: 2}, &fakeConn{host: 1}
 	pool.Admit(otherHost)
 	if !pool.Admit(loggedIn).Protect() {
-		t.Fatal("the first connection cannot be protected")
+		t.Fatal("the first connection could not be protected")
 	}
 	flood := make([]fakeConn, 100)
 	for i := range flood {
@@ -37,7 +37,7 @@ func TestFloodEvictsOnlyItsOwnUnprotectedConnections(t *testing.T) {
 	}
 	for i := range flood {
 		if want := i < len(flood)-4; flood[i].closed != want {
-			t.Errorf("connection %d: closed is %v", i, !want)
+			t.Errorf("connection %d: closed = %v", i, !want)
 		}
 	}
 }
@@ -49,6 +49,6 @@ func TestOnlyHalfOfThePoolCanBeProtected(t *testing.T) {
 		t.Fatal("exactly one of two connections must be protected")
 	}
 	if first.Close(); !second.Protect() {
-		t.Error("closing a connection does not free its protection")
+		t.Error("closing a connection did not release its protection")
 	}
 }

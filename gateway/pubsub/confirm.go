@@ -7,15 +7,16 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// wait is a client that waits until all peers know what it listens to.
+// confirmation represents a client that is waiting for all peers to learn of its subscriptions.
 type confirmation struct {
 	version uint64
 	done    func()
 	timer   *time.Timer
 }
 
-// confirm holds back what s was answered from start on until all nodes know its subscriptions: who
-// publishes anywhere after the client has read the answer reaches it. Messages to s wait behind it.
+// confirm holds back the output of s from offset start until all peers know its subscriptions. This guarantees that the
+// client receives any message that is published, on any node, after it has read the reply. Messages for s are queued
+// behind the held output.
 func (h *Hub) confirm(s *session.Session, sub *subscriber, start int) {
 	h.syncPeers()
 	if sub == nil || h.peersInSync() {
@@ -35,14 +36,14 @@ func (h *Hub) confirm(s *session.Session, sub *subscriber, start int) {
 	})
 }
 
-// known tells whether all peers know all listeners.
+// peersInSync reports whether all responsive peers know this node's current subscriptions.
 func (h *Hub) peersInSync() bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.minAckedVersion() == h.version
 }
 
-// floor returns the version of the listeners that all peers know, apart from late and suspected ones.
+// minAckedVersion returns the subscription version that all peers have acknowledged, ignoring late and suspected peers.
 func (h *Hub) minAckedVersion() uint64 {
 	floor := h.version
 	for _, p := range h.peers {
@@ -53,19 +54,19 @@ func (h *Hub) minAckedVersion() uint64 {
 	return floor
 }
 
-// await calls done once, on any goroutine, when all peers know the listeners as they are now, or
-// confirmPatience is over.
+// awaitPeers calls done once, on any goroutine, when all peers know the current subscriptions or confirmTimeout has
+// elapsed.
 func (h *Hub) awaitPeers(done func()) {
 	h.mu.Lock()
 	w := &confirmation{version: h.version, done: done}
 	w.timer = time.AfterFunc(confirmTimeout, func() { h.expireWait(w.version) })
-	h.confirmations = append(h.confirmations, w) // in the order of versions
+	h.confirmations = append(h.confirmations, w) // stays sorted by version
 	due := h.takeConfirmed()
 	h.mu.Unlock()
 	runConfirmations(due)
 }
 
-// overdue ends the wait for a version: peers that do not know it are late.
+// expireWait ends the wait for a version by marking the peers that have not acknowledged it as late.
 func (h *Hub) expireWait(version uint64) {
 	h.mu.Lock()
 	for _, p := range h.peers {
@@ -78,7 +79,7 @@ func (h *Hub) expireWait(version uint64) {
 	runConfirmations(due)
 }
 
-// confirmed removes and returns the waits that are over. The caller runs them once it has unlocked the hub.
+// takeConfirmed removes and returns the confirmations that are complete. The caller runs them after unlocking the hub.
 func (h *Hub) takeConfirmed() (due []*confirmation) {
 	if len(h.confirmations) == 0 {
 		return nil

@@ -1,32 +1,31 @@
-// Package pubsub is the hub of a node: who listens to which channels, and how
-// messages come to them from any event loop of any node.
+// Package pubsub implements publish/subscribe, keyspace events and MONITOR. Each node has one Hub, which tracks
+// subscriptions and delivers messages from any event loop on any node.
 //
-// A message is encoded once. Publishing puts it into the queue of each listener,
-// where its bytes are counted, and wakes the listener's loop at most once a turn;
-// the loop writes the queue out. So nobody waits for a slow listener: one that
-// falls behind client-output-buffer-limit is disconnected by whoever publishes
-// to it. Messages of one publisher stay in their order, and so do those of
-// different publishers on one node where one has seen the other's answer.
+// A message is encoded once. Publishing appends it to the queue of each subscriber, counts its bytes, and wakes the
+// subscriber's event loop at most once per iteration. That loop then writes the queue to the connection. A publisher
+// therefore never waits for a slow subscriber; it disconnects a subscriber that exceeds client-output-buffer-limit.
+// Messages from one publisher stay in order. So do messages from different publishers on the same node, if one
+// publishes after the other has received its reply.
 //
-// Keyspace events come from shards while these run. They are queued, and
-// published by a goroutine that lives as long as there are some, or by the next
-// command that publishes or subscribes: it comes after them.
+// Shards emit keyspace events while they execute commands. The events are queued and then published, either by a
+// goroutine that runs until the queue is empty, or by the next command that publishes or subscribes. That command is
+// therefore ordered after them.
 //
 // # Other nodes
 //
-// Each node knows how many listen to what on each other one, so PUBLISH counts and
-// PUBSUB answers without asking, and a message goes, once, to the nodes that have
-// listeners to it. What changes is told to each peer in lists, one at a time, each
-// acknowledged; a list that is lost, a new stream, a peer that has forgotten: the
-// whole list is told anew. A peer whose list is not there yet gets every message.
+// Each node knows the subscriber counts of every other node. PUBLISH and PUBSUB can therefore reply without querying
+// peers, and a message is sent once to each node that has subscribers for it. Changes are sent to each peer as interest
+// updates, one at a time, and each update is acknowledged. The full set is sent again after a lost update or a
+// reconnection, or when the peer has lost its state. A peer whose subscriptions are not yet known receives every
+// message.
 //
-// The confirmation of a subscription, and of its end, waits until all peers that
-// answer know of it, without its loop: whatever is published later, anywhere, is as
-// it says. In a transaction it does not wait, as EXEC's other replies cannot: there
-// it holds at once for this node, and a round trip later for the others.
+// The reply to a subscribe or unsubscribe command is held, without blocking the event loop, until all responsive peers
+// know of the change. The change thus applies to every message published after the reply, on any node. Inside a
+// transaction the reply is not held, because the other replies of EXEC cannot wait. The change then takes effect
+// immediately on this node, and one round trip later on the others.
 //
-// Messages go on the publisher's loop's own stream. Those of one publisher come in
-// order or, where a stream breaks or a peer is far behind, not at all. Events of one
-// shard are in order, too; between an event and what its maker publishes, or what two
-// nodes publish, there is no order for listeners on a third.
+// Messages travel on the peer connection of the publisher's event loop. Messages from one publisher arrive in order,
+// but are dropped if the connection breaks or the peer falls far behind. Events from one shard also arrive in order.
+// For subscribers on a third node, there is no ordering between an event and a message from the client that caused it,
+// or between messages from two different nodes.
 package pubsub

@@ -11,62 +11,61 @@ import (
 	"github.com/troupedb/troupe/shard/data/glob"
 )
 
-// kind is the kind of a subscription, and an index of session.ConnSettings.SubKinds.
+// kind is the kind of a subscription. The first three kinds are also indexes into session.ConnSettings.SubKinds.
 type kind uint8
 
 const (
 	channelKind kind = iota
 	patternKind
 	shardChannelKind
-	monitorKind // what MONITOR listens to: its only topic has no name
+	monitorKind // used by MONITOR; its only topic has an empty name
 	numKinds
 )
 
-// topic is one channel or pattern that somebody listens to, here or on other nodes.
+// topic is a channel or pattern that has subscribers on this node or on a peer.
 type topic struct {
 	kind     kind
 	name     string
-	glob     *glob.Pattern // nil unless this is a pattern that has listeners
-	sequence uint64        // orders the patterns
-	subs     []*subscriber // in the order in which they subscribed
-	remote   []interest    // one for each node
+	glob     *glob.Pattern // nil unless this is a pattern that has subscribers
+	sequence uint64        // creation order of patterns
+	subs     []*subscriber // local subscribers, in subscription order
+	remote   []interest    // one entry per peer that has subscribers
 }
 
-// indexOf returns where the interest of a node is, -1: it has none.
+// indexOf returns the index of a node's entry in t.remote, or -1 if it has none.
 func (t *topic) indexOf(node topology.MemberNumber) int {
 	return slices.IndexFunc(t.remote, func(i interest) bool { return i.node == node })
 }
 
-// Hub is the pub/sub part of a node. It implements session.Hub and
-// engine.Effects.
+// Hub holds a node's pub/sub state. It implements session.Hub and engine.Effects, and is safe for concurrent use.
 type Hub struct {
 	server *session.Server
-	// listeners counts topics, and peers that get everything. If there are none, keyspace events
-	// are not queued.
+	// listeners is the number of topics plus the number of unfiltered peers. Keyspace events are not queued while it is
+	// zero.
 	listeners atomic.Int64
 	events    eventQueue
-	// sent and taken count messages to and from other nodes.
+	// sent and received count the messages exchanged with other nodes.
 	sent, received atomic.Uint64
 
 	mu              sync.RWMutex
 	topics          [numKinds]map[string]*topic
-	patterns        []*topic // in the order in which they came to be, including some that were released
-	patternSequence uint64   // the number of patterns that were ever added
+	patterns        []*topic // in creation order; may include released patterns
+	patternSequence uint64   // the number of patterns ever added
 	sessions        map[*session.Session]*subscriber
-	mailboxes       map[any]*mailbox // by the loop's worker
+	mailboxes       map[any]*mailbox // keyed by the event loop's worker
 
-	localTopics     [numKinds]int // topics that somebody listens to here
-	version         uint64        // grows with each change of who listens here
-	incarnation     uint64        // of this node's process
+	localTopics     [numKinds]int // number of topics with local subscribers
+	version         uint64        // incremented whenever the local subscriptions change
+	incarnation     uint64        // this node's incarnation
 	peers           map[topology.MemberNumber]*peerNode
-	unfilteredPeers []topology.MemberNumber // peers that get everything; replaced, not changed
+	unfilteredPeers []topology.MemberNumber // peers that receive every message; copy-on-write
 	confirmations   []*confirmation
-	// serials are the numbers of the last lists sent, by node. They grow even after this node has
-	// forgotten a peer: that may still remember this node.
+	// serials holds the serial number of the last update sent to each node. The numbers keep increasing after this node
+	// removes a peer, because the peer may still have state for this node.
 	serials [topology.MaxMembers + 1]uint64
 }
 
-// New returns a hub without listeners.
+// New returns a hub without subscribers.
 func New() *Hub {
 	h := &Hub{sessions: map[*session.Session]*subscriber{}, mailboxes: map[any]*mailbox{}, peers: map[topology.MemberNumber]*peerNode{}}
 	for k := range h.topics {
@@ -75,7 +74,7 @@ func New() *Hub {
 	return h
 }
 
-// Attach joins the hub to its node, once, before there are clients.
+// Attach connects the hub to its node. Call it once, before any client connects.
 func (h *Hub) Attach(srv *session.Server) {
 	h.server = srv
 	srv.Hub, srv.ACL.SubscriptionsAllowed = h, subscriptionsAllowed
@@ -87,14 +86,14 @@ func (h *Hub) Attach(srv *session.Server) {
 	}
 }
 
-// of returns the hub of a session's node.
+// hubOf returns the hub of a session's node.
 func hubOf(s *session.Session) *Hub { return s.Server.Hub.(*Hub) }
 
-// mayListen implements session.Guard.MayListen.
+// subscriptionsAllowed implements session.AccessControl.SubscriptionsAllowed.
 func subscriptionsAllowed(s *session.Session) bool {
 	sub := hubOf(s).subscriber(s)
 	for k := channelKind; sub != nil && k <= shardChannelKind; k++ {
-		for name := range sub.topics[k] { // only the session's own loop changes them
+		for name := range sub.topics[k] { // no lock needed: only the session's event loop modifies these maps
 			if !s.User.MayUseChannel([]byte(name), k == patternKind) {
 				return false
 			}
@@ -110,7 +109,7 @@ func (h *Hub) Counts() (clients, channels, patterns, shardChannels int) {
 	return len(h.sessions), h.localTopics[channelKind], h.localTopics[patternKind], h.localTopics[shardChannelKind]
 }
 
-// subscribe adds a subscription, unless the session has it.
+// subscribe adds a subscription unless the session already has it.
 func (h *Hub) subscribe(s *session.Session, k kind, name []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -133,7 +132,7 @@ func (h *Hub) subscribe(s *session.Session, k kind, name []byte) {
 	h.markDirty(topicKey{k, t.name})
 }
 
-// topic adds a topic. The caller gives it a listener.
+// addTopic creates a topic. The caller must add a local or remote subscriber to it.
 func (h *Hub) addTopic(k kind, name string) *topic {
 	t := &topic{kind: k, name: name}
 	h.topics[k][name] = t
@@ -150,7 +149,7 @@ func (h *Hub) addTopic(k kind, name string) *topic {
 	return t
 }
 
-// release removes a topic that has no listeners.
+// releaseTopic removes a topic if it has no subscribers left.
 func (h *Hub) releaseTopic(t *topic) {
 	if len(t.subs)+len(t.remote) > 0 {
 		return
@@ -159,7 +158,8 @@ func (h *Hub) releaseTopic(t *topic) {
 	h.listeners.Add(-1)
 	switch t.kind {
 	case patternKind:
-		// Released patterns are removed in batches, because a client that leaves may have very many.
+		// Released patterns are removed in batches, because a disconnecting client may have a very large number of
+		// them.
 		if t.glob = nil; len(h.patterns) > 2*len(h.topics[patternKind]) {
 			h.patterns = slices.DeleteFunc(h.patterns, func(t *topic) bool { return t.glob == nil })
 		}
@@ -168,7 +168,7 @@ func (h *Hub) releaseTopic(t *topic) {
 	}
 }
 
-// boxOf returns the mailbox of a loop for one more subscriber.
+// acquireMailbox returns the mailbox of an event loop, creating it if necessary, and increments its reference count.
 func (h *Hub) acquireMailbox(worker any) *mailbox {
 	b := h.mailboxes[worker]
 	if b == nil {
@@ -179,7 +179,7 @@ func (h *Hub) acquireMailbox(worker any) *mailbox {
 	return b
 }
 
-// unsubscribe removes a subscription, if the session has it.
+// unsubscribe removes a subscription if the session has it.
 func (h *Hub) unsubscribe(s *session.Session, k kind, name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -193,7 +193,7 @@ func (h *Hub) unsubscribe(s *session.Session, k kind, name string) {
 	}
 }
 
-// drop removes a subscriber from a topic, and a topic without listeners from the hub.
+// removeFromTopic removes a subscriber from a topic, and releases the topic if no subscribers remain.
 func (h *Hub) removeFromTopic(sub *subscriber, k kind, name string) {
 	t := h.topics[k][name]
 	at := slices.Index(t.subs, sub)
@@ -211,15 +211,14 @@ func (h *Hub) removeSubscriber(sub *subscriber) {
 	}
 }
 
-// subscriber returns a session's listener, or nil.
+// subscriber returns the subscriber for a session, or nil if it has no subscriptions.
 func (h *Hub) subscriber(s *session.Session) *subscriber {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.sessions[s]
 }
 
-// subscribed returns what the session listens to, in the order in which it
-// subscribed.
+// subscriptions returns the names of the session's subscriptions of one kind, in subscription order.
 func (h *Hub) subscriptions(s *session.Session, k kind) []string {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -229,7 +228,8 @@ func (h *Hub) subscriptions(s *session.Session, k kind) []string {
 	return nil
 }
 
-// Leave implements session.Hub. A connection that goes on (RESET) gets what was published before.
+// RemoveSession implements session.Hub. If the connection stays open, as after RESET, it still receives the messages
+// that were published earlier.
 func (h *Hub) RemoveSession(s *session.Session) {
 	sub := h.subscriber(s)
 	if sub == nil {
@@ -251,8 +251,8 @@ func (h *Hub) RemoveSession(s *session.Session) {
 	sub.close()
 }
 
-// active returns the names of topics that match filter, or all without one: of the
-// whole cluster, or of clients here.
+// activeTopics returns the names of the topics that match filter, or of all topics if filter is nil. If localOnly is
+// true, it includes only topics with subscribers on this node.
 func (h *Hub) activeTopics(k kind, filter []byte, localOnly bool) []string {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -262,11 +262,11 @@ func (h *Hub) activeTopics(k kind, filter []byte, localOnly bool) []string {
 			names = append(names, name)
 		}
 	}
-	slices.SortFunc(names, strings.Compare) // map order must not be seen
+	slices.SortFunc(names, strings.Compare) // do not expose the map's iteration order
 	return names
 }
 
-// patternCount returns how many patterns there are in the whole cluster, or here.
+// patternCount returns the number of subscribed patterns in the cluster, or on this node if localOnly is true.
 func (h *Hub) patternCount(localOnly bool) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -276,8 +276,8 @@ func (h *Hub) patternCount(localOnly bool) int {
 	return len(h.topics[patternKind])
 }
 
-// listening returns how many clients have subscribed to a topic itself, in the whole
-// cluster or here.
+// subscriberCount returns the number of direct subscribers to a topic in the cluster, or on this node if localOnly is
+// true.
 func (h *Hub) subscriberCount(k kind, name []byte, localOnly bool) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -291,7 +291,7 @@ func (h *Hub) subscriberCount(k kind, name []byte, localOnly bool) int {
 	}
 }
 
-// count returns how many listen to a topic on all nodes.
+// subscriberCount returns the number of subscribers to the topic on all nodes.
 func (t *topic) subscriberCount() int {
 	n := len(t.subs)
 	for i := range t.remote {

@@ -7,35 +7,35 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-var errMalformed = errors.New("malformed message of publish/subscribe")
+var errMalformed = errors.New("malformed pub/sub message")
 
-// interest is how many listen to a topic on another node.
+// interest is the number of subscribers that a peer has for a topic.
 type interest struct {
 	node  topology.MemberNumber
 	count uint32
-	round uint64 // of the list that had it last, or that was last when it changed
+	round uint64 // the peer's inboundState.round when this entry was last set
 }
 
-// topicKey names a topic.
+// topicKey identifies a topic.
 type topicKey struct {
 	kind kind
 	name string
 }
 
-// list is one message of interests, of which there may be more to come.
+// interestUpdate is one message of subscriber counts. A large update is split across several messages.
 type interestUpdate struct {
 	flags       byte
-	incarnation uint64 // of the sender's process
-	serial      uint64 // of the message
+	incarnation uint64 // the sender's incarnation
+	serial      uint64 // sequence number of this message
 	entries     []byte
 }
 
-// What a list is.
+// These are the flags of an interestUpdate.
 const (
-	updateFirst    byte = 1 << iota // what was known before is out of date once the last part is there
-	updateFull                      // a part of all that there is, not of what has changed
-	updateLast                      // nothing is missing now
-	updateWantFull                  // the sender knows nothing of the receiver's listeners
+	updateFirst    byte = 1 << iota // starts a full update, which replaces earlier state once it is complete
+	updateFull                      // part of a full update, as opposed to an incremental one
+	updateLast                      // the sender has no further entries pending
+	updateWantFull                  // the sender requests a full update from the receiver
 	updateFlagsEnd
 )
 
@@ -56,7 +56,7 @@ func parseInterestUpdate(b []byte) (l interestUpdate, err error) {
 	l.serial, b, ok = readUvarint(b, ok)
 	l.entries = b
 	if ok {
-		ok = l.each(func(kind, []byte, uint32) {}) // so that it is taken as a whole or not
+		ok = l.each(func(kind, []byte, uint32) {}) // validate first, so that the update is applied atomically
 	}
 	if !ok {
 		return interestUpdate{}, errMalformed
@@ -64,13 +64,13 @@ func parseInterestUpdate(b []byte) (l interestUpdate, err error) {
 	return l, nil
 }
 
-// appendEntry adds how many listen to a topic, 0: nobody any more.
+// appendEntry appends the subscriber count of a topic. A count of 0 removes the topic.
 func appendEntry(dst []byte, key topicKey, count uint32) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(key.kind)), uint64(count))
 	return append(binary.AppendUvarint(dst, uint64(len(key.name))), key.name...)
 }
 
-// each calls f with each entry. It is false if they are malformed.
+// each calls f for each entry. It returns false if the entries are malformed.
 func (l *interestUpdate) each(f func(k kind, name []byte, count uint32)) bool {
 	for b := l.entries; len(b) > 0; {
 		k, ok := kind(b[0]), true
@@ -97,7 +97,7 @@ func readUvarint(b []byte, ok bool) (uint64, []byte, bool) {
 	return v, b[n:], true
 }
 
-// appendMessage makes a message for another node.
+// appendMessage encodes a published message for a peer.
 func appendMessage(dst []byte, k kind, name, message []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(k)), uint64(len(name)))
 	return append(append(dst, name...), message...)

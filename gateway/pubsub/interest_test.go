@@ -12,7 +12,8 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// pair is two hubs whose lists a test carries by hand: what one tells the other hears.
+// hubPair is two hubs between which a test delivers interest updates by hand. from is the sender and to is the
+// receiver.
 type hubPair struct {
 	t        *testing.T
 	from, to *Hub
@@ -27,7 +28,7 @@ func newHubPair(t *testing.T) *hubPair {
 	return p
 }
 
-// forget makes the hearer forget, as if it had taken the teller to be down.
+// resetReceiver discards the receiver's state, as if it had considered the sender to be down.
 func (p *hubPair) resetReceiver() {
 	if prev := p.to.peers[1]; prev != nil {
 		p.to.removePeer(prev)
@@ -36,7 +37,7 @@ func (p *hubPair) resetReceiver() {
 	p.to.refreshUnfilteredPeers()
 }
 
-// listen changes who listens to a topic at the teller.
+// setSubscribers sets the number of subscribers to a topic on the sender.
 func (p *hubPair) setSubscribers(key topicKey, n int) {
 	t := p.from.topics[key.kind][key.name]
 	if t == nil {
@@ -53,7 +54,7 @@ func (p *hubPair) setSubscribers(key topicKey, n int) {
 	p.from.markDirty(key)
 }
 
-// next returns the next list as it travels, false if there is none.
+// next returns the sender's next encoded update, or false if there is none.
 func (p *hubPair) next() (content []byte, through uint64, mustSend bool) {
 	peer := p.from.peers[2]
 	if !peer.outbound.needsFull && len(peer.outbound.dirty) == 0 {
@@ -72,7 +73,7 @@ func (p *hubPair) deliver(content []byte) (applied bool) {
 	return p.to.applyUpdate(p.to.peers[1], &l) == l.serial
 }
 
-// tell carries all lists over.
+// deliverAll delivers updates until the sender has none left.
 func (p *hubPair) deliverAll() {
 	p.t.Helper()
 	for tries := 0; ; tries++ {
@@ -83,14 +84,14 @@ func (p *hubPair) deliverAll() {
 		case p.deliver(content):
 			p.from.peers[2].outbound.ack(through)
 		case tries > 3:
-			p.t.Fatal("the lists never come through")
+			p.t.Fatal("the receiver keeps rejecting updates")
 		default:
 			p.from.peers[2].outbound.restart()
 		}
 	}
 }
 
-// same checks that the hearer knows what is so, and nothing else.
+// checkConverged checks that the receiver's view matches the sender's subscriptions exactly.
 func (p *hubPair) checkConverged() {
 	p.t.Helper()
 	want, got := map[topicKey]int{}, map[topicKey]int{}
@@ -103,13 +104,13 @@ func (p *hubPair) checkConverged() {
 		}
 	}
 	if !maps.Equal(want, got) {
-		p.t.Fatalf("%v is known, %v is so", got, want)
+		p.t.Fatalf("the receiver has %v, want %v", got, want)
 	}
 	if size := p.to.peers[1].inbound.size; size != len(want) {
-		p.t.Fatalf("%d topics are counted, there are %d", size, len(want))
+		p.t.Fatalf("the receiver counts %d topics, want %d", size, len(want))
 	}
 	if n := p.to.listeners.Load(); n != int64(len(want)) {
-		p.t.Fatalf("%d topics and peers want messages, there are %d", n, len(want))
+		p.t.Fatalf("listeners = %d, want %d", n, len(want))
 	}
 	live := 0
 	for _, t := range p.to.patterns {
@@ -118,14 +119,15 @@ func (p *hubPair) checkConverged() {
 		}
 	}
 	if live != len(p.to.topics[patternKind]) || len(p.to.patterns) > 2*live {
-		p.t.Fatalf("%d patterns, %d in order", len(p.to.topics[patternKind]), len(p.to.patterns))
+		p.t.Fatalf("%d patterns exist, but the ordered list has %d entries", len(p.to.topics[patternKind]), len(p.to.patterns))
 	}
 	if p.from.peers[2].outbound.acked != p.from.version {
-		p.t.Fatal("the teller does not know that all is told")
+		p.t.Fatal("the sender's latest version is not acknowledged")
 	}
 }
 
-// Whatever is lost, late, twice or forgotten: in the end the peer knows what is so.
+// The receiver converges on the sender's subscriptions despite lost, delayed and duplicated updates and resets of its
+// state.
 func TestInterestUpdatesConverge(t *testing.T) {
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -140,18 +142,18 @@ func TestInterestUpdatesConverge(t *testing.T) {
 					p.deliver(late[r.IntN(len(late))])
 				}
 			case 3:
-				if content, _, mustSend := p.next(); mustSend { // lost, or late: the teller does not know which
+				if content, _, mustSend := p.next(); mustSend { // lost or delayed; the sender cannot tell which
 					late = append(late, content)
 					p.from.peers[2].outbound.restart()
 				}
 			case 4:
 				content, through, mustSend := p.next()
-				p.from.peers[2].outbound.restart() // a new stream
+				p.from.peers[2].outbound.restart() // a reconnection
 				if mustSend && p.deliver(content) {
 					p.from.peers[2].outbound.ack(through)
 				}
 				if p.from.peers[2].outbound.acked != 0 {
-					t.Fatal("what went before the new stream counts")
+					t.Fatal("an acknowledgement from before the reconnection was accepted")
 				}
 			case 5:
 				if content, through, mustSend := p.next(); mustSend && p.deliver(content) {
@@ -176,37 +178,37 @@ func TestInterestUpdatesConverge(t *testing.T) {
 	}
 }
 
-// A peer whose list is not there yet, or has no room, gets everything.
+// A peer receives every message until its first full update has arrived, and again once it exceeds maxInterests.
 func TestUnsyncedPeerReceivesAllMessages(t *testing.T) {
 	p := newHubPair(t)
 	targets := func() []target { list, _ := p.to.appendTargets(nil, channelKind, []byte("x")); return list }
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 0}) {
-		t.Fatalf("sent to %v", got)
+		t.Fatalf("unexpected targets %v", got)
 	}
 	p.deliverAll()
 	if got := targets(); len(got) != 0 {
-		t.Fatalf("sent to %v", got)
+		t.Fatalf("unexpected targets %v", got)
 	}
 	p.setSubscribers(topicKey{channelKind, "x"}, 3)
 	p.setSubscribers(topicKey{patternKind, "x*"}, 2)
 	p.deliverAll()
 	if got := targets(); len(got) != 1 || got[0] != (target{1, 5}) {
-		t.Fatalf("sent to %v", got)
+		t.Fatalf("unexpected targets %v", got)
 	}
 	p.to.peers[1].inbound.size = maxInterests
 	p.setSubscribers(topicKey{channelKind, "too much"}, 1)
 	p.deliverAll()
 	if got, _ := p.to.appendTargets(nil, channelKind, []byte("too much")); len(got) != 1 {
-		t.Fatalf("sent to %v", got)
+		t.Fatalf("unexpected targets %v", got)
 	}
 	p.to.removePeer(p.to.peers[1])
 	p.to.refreshUnfilteredPeers()
 	if got, n := targets(), p.to.listeners.Load(); len(got) != 0 || n != 0 {
-		t.Fatalf("sent to %v, %d want messages", got, n)
+		t.Fatalf("got targets %v and %d listeners, want none", got, n)
 	}
 }
 
-// Many that come and go while a peer does not answer take no more memory than a list.
+// The changes pending for an unresponsive peer stay bounded while subscriptions come and go.
 func TestPendingChangesAreBounded(t *testing.T) {
 	p := newHubPair(t)
 	p.deliverAll()
@@ -215,7 +217,7 @@ func TestPendingChangesAreBounded(t *testing.T) {
 		p.setSubscribers(key, 1)
 		p.setSubscribers(key, 0)
 		if n := len(p.from.peers[2].outbound.dirty); n > maxPendingRemovals+1 {
-			t.Fatalf("%d changes wait", n)
+			t.Fatalf("%d changes are pending", n)
 		}
 	}
 	p.setSubscribers(topicKey{channelKind, "last"}, 1)
@@ -229,12 +231,12 @@ func TestMalformedMessages(t *testing.T) {
 	whole := l.append(nil)
 	for n := range whole {
 		if got, err := parseInterestUpdate(whole[:n]); err == nil && len(got.entries) != 0 && len(got.entries) != 5 {
-			t.Errorf("the first %d bytes are taken", n)
+			t.Errorf("an update truncated to %d bytes was accepted", n)
 		}
 	}
 	for _, bad := range [][]byte{nil, {updateFlagsEnd}, {0, 1}, {0, 1, 1, byte(numKinds), 1, 0}, {0, 1, 1, 0, 1, 2, 'x'}, {0, 1, 1, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}} {
 		if _, err := parseInterestUpdate(bad); err == nil {
-			t.Errorf("%x is taken", bad)
+			t.Errorf("malformed update %x was accepted", bad)
 		}
 	}
 	message := appendMessage(nil, shardChannelKind, []byte("name"), []byte("text"))
@@ -243,16 +245,16 @@ func TestMalformedMessages(t *testing.T) {
 	}
 	for _, bad := range [][]byte{nil, {0}, {byte(patternKind), 0}, {9, 0}, message[:4], {0, 0x80}} {
 		if _, _, _, err := parseMessage(bad); err == nil {
-			t.Errorf("%x is taken", bad)
+			t.Errorf("malformed message %x was accepted", bad)
 		}
 	}
 	h := New()
 	if h.receiveInterest(1, whole, nil) == nil || h.peerListener(false)(1, message, func([]byte) {}) == nil {
-		t.Error("a question that is none, or a message that is a question, is taken")
+		t.Error("accepted an update that expects no response, or a message that expects one")
 	}
 	var response []byte
 	if err := h.receiveInterest(1, whole, func(b []byte) { response = b }); err != nil || !bytes.Equal(response, []byte{0}) {
-		t.Errorf("a stranger is answered %x, %v", response, err)
+		t.Errorf("an unknown peer got response %x (error: %v), want 00", response, err)
 	}
 }
 
@@ -270,7 +272,7 @@ func FuzzInterestUpdate(f *testing.F) {
 		for k := range numKinds {
 			for name := range p.to.topics[k] {
 				if !slices.Contains(names, name) {
-					t.Fatalf("%q came from nowhere", name)
+					t.Fatalf("topic %q was not in the update", name)
 				}
 			}
 		}

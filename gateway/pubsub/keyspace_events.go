@@ -8,17 +8,17 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// maxNotes is how many keyspace events may wait to be published. A shard that makes one more
-// publishes them itself: so it slows down, and their memory is bounded.
+// maxQueuedEvents limits the number of queued keyspace events. A shard that reaches the limit publishes the queue
+// itself, which slows the shard down and bounds the queue's memory.
 const maxQueuedEvents = 1 << 16
 
-// notes are keyspace events that wait to be published.
+// eventQueue holds the keyspace events that are waiting to be published.
 type eventQueue struct {
-	// some tells that events wait or are just being published.
+	// pending is true while events are queued or being published.
 	pending    atomic.Bool
 	mu         sync.Mutex
 	events     []keyspaceEvent
-	publishing sync.Mutex // held while events are published
+	publishing sync.Mutex // held while events are being published
 }
 
 type keyspaceEvent struct {
@@ -26,8 +26,8 @@ type keyspaceEvent struct {
 	event, key string
 }
 
-// Notify implements engine.Effects: it queues a keyspace event for its listeners. The engine has
-// sorted out the classes of events that nobody has asked for.
+// Notify implements engine.Effects. It queues a keyspace event for its subscribers. The engine has already filtered out
+// the event classes that are not enabled.
 func (h *Hub) Notify(db int, _ engine.Class, event string, key []byte) {
 	if h.listeners.Load() == 0 {
 		return
@@ -45,8 +45,8 @@ func (h *Hub) Notify(db int, _ engine.Class, event string, key []byte) {
 	}
 }
 
-// flush publishes the events that wait. When it returns, all events queued before the call have
-// been sent to their listeners.
+// flushEvents publishes the queued events. When it returns, all events queued before the call have been sent to their
+// subscribers.
 func (h *Hub) flushEvents() {
 	if !h.events.pending.Load() {
 		return
@@ -85,7 +85,8 @@ func (n *keyspaceEvent) appendChannel(b []byte, prefix, name string) []byte {
 
 var _ engine.Effects = (*Hub)(nil)
 
-// Announce sends a message to the listeners on this node only. It is for news that every node finds out by itself.
+// Announce publishes a message to this node's subscribers only. It is intended for events that every node detects
+// independently.
 func (h *Hub) Announce(name, message string) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

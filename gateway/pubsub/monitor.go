@@ -13,16 +13,17 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// MONITOR is a subscription to the commands of clients: of all nodes or, at the port of a Redis Cluster, of this one. So
-// client-output-buffer-limit pubsub bounds what waits to be sent, and nobody pays for it while nobody listens.
+// MONITOR is implemented as a subscription to client commands. It covers all nodes, or only this node on the
+// cluster-mode port. As a result, the pubsub class of client-output-buffer-limit bounds its pending output, and it
+// costs nothing while no client is monitoring.
 
 var monitorSpec = command.Spec{
 	Name:       "monitor",
 	Number:     415,
 	Group:      command.GroupServer,
 	Since:      "1.0.0",
-	Summary:    "Shows the commands of all clients as they come",
-	Complexity: "O(1), and as much for each command of others",
+	Summary:    "Streams the commands of all clients in real time",
+	Complexity: "O(1), plus O(1) for each monitored command",
 	Arity:      1,
 	Flags:      command.Admin | command.NoScript | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
@@ -31,7 +32,7 @@ var monitorSpec = command.Spec{
 
 const errMonitorInMulti reply.Error = "ERR MONITOR isn't allowed for DENY BLOCKING client"
 
-// monitored is the first byte of what clients in MONITOR get.
+// monitorLinePrefix is the first byte of every line that MONITOR sends.
 const monitorLinePrefix = '+'
 
 func monitor(s *session.Session, r *session.LocalCall) {
@@ -39,7 +40,7 @@ func monitor(s *session.Session, r *session.LocalCall) {
 	switch {
 	case r.Tx != nil:
 		r.Out.Error(errMonitorInMulti)
-	case s.Monitors: // Redis does not answer a second time
+	case s.Monitors: // Redis does not reply to a repeated MONITOR
 	case slices.ContainsFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, monitorSpec.Number) }):
 		r.Out.Error(saga.ErrUnsupported)
 	default:
@@ -49,7 +50,7 @@ func monitor(s *session.Session, r *session.LocalCall) {
 	}
 }
 
-// Show implements session.Hub.
+// FeedMonitors implements session.Hub.
 func (h *Hub) FeedMonitors(by *session.Session, db int, args [][]byte) {
 	now, from, to := time.Now(), "lua", sender(h.server.PeerNet)
 	if by != nil {
@@ -59,11 +60,11 @@ func (h *Hub) FeedMonitors(by *session.Session, db int, args [][]byte) {
 	h.send(topicEvent, monitorKind, nil, append(appendMonitoredArgs(line, args), "\r\n"...), nil, to)
 }
 
-// maxMonitoredBytes is how many bytes of a command MONITOR shows. Quoting can quadruple them, and the line is sent to
-// every node that has a monitoring client.
+// maxMonitoredBytes limits how many bytes of a command MONITOR shows, because quoting can quadruple them and the line
+// is sent to every node that has a monitoring client.
 const maxMonitoredBytes = 1 << 20
 
-// appendMonitoredArgs appends quoted arguments. It marks what exceeds maxMonitoredBytes in the same way as SLOWLOG.
+// appendMonitoredArgs appends the quoted arguments. Anything beyond maxMonitoredBytes is abbreviated as in SLOWLOG.
 func appendMonitoredArgs(line []byte, args [][]byte) []byte {
 	left := maxMonitoredBytes
 	for i, arg := range args {
@@ -79,7 +80,8 @@ func appendMonitoredArgs(line []byte, args [][]byte) []byte {
 	return line
 }
 
-// local returns how many clients of this node want to hear from others.
+// advertisedCount returns the number of local subscribers that want messages from other nodes. It excludes monitors on
+// the cluster-mode port.
 func (t *topic) advertisedCount() (n int) {
 	if t.kind != monitorKind {
 		return len(t.subs)

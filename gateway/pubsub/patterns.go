@@ -11,23 +11,24 @@ import (
 )
 
 const (
-	// maxSearchPatterns and maxSearchPatternBytes are one connection's quota of patterns for which glob.Searches is true.
+	// maxSearchPatterns and maxSearchPatternBytes are the per-connection quota for patterns for which glob.Searches is
+	// true.
 	maxSearchPatterns     = 1024
 	maxSearchPatternBytes = 64 << 10
-	// baseSteps and stepsPerByte make up the budget for matching one message, in the steps of glob.Pattern. It grows with
-	// the channel name so that a few patterns can search a name of any length.
+	// baseSteps and stepsPerByte make up the budget for matching one message, measured in glob.Pattern steps. The
+	// budget grows with the channel name so that a few patterns can search a name of any length.
 	baseSteps    = 1 << 18
 	stepsPerByte = 4
-	// yieldSteps is the work after which PUBLISH lets the event loop serve others before the client's next command.
+	// yieldSteps is the amount of matching work after which PUBLISH lets the event loop serve other clients before the
+	// publisher's next command.
 	yieldSteps = 1 << 14
 )
 
-const errTooManyPatterns reply.Error = "ERR too many pattern subscriptions: a connection may have 1024 patterns with " +
-	"text between two '*', with 64 KiB in total"
+const errTooManyPatterns reply.Error = "ERR too many pattern subscriptions: patterns with text between two '*' are limited to 1024 and to 64 KiB in total per connection"
 
 func matchBudget(name []byte) int { return baseSteps + stepsPerByte*len(name) }
 
-// searchQuota is how much of its quota a connection uses.
+// searchQuota tracks how much of its pattern quota a connection uses.
 type searchQuota struct{ count, bytes int }
 
 // add adds a pattern if sign is 1, and removes it if sign is -1.
@@ -38,7 +39,8 @@ func (q *searchQuota) add(p []byte, sign int) {
 	}
 }
 
-// patternRefusal returns why a client may not subscribe to the patterns, or "" if it may. It runs on the client's loop.
+// checkPatterns returns an error if the client may not subscribe to the patterns, and "" otherwise. It runs on the
+// client's event loop.
 func (h *Hub) checkPatterns(s *session.Session, patterns [][]byte) reply.Error {
 	if slices.ContainsFunc(patterns, glob.TooComplex) {
 		return reply.ErrPatternTooComplex
@@ -61,8 +63,9 @@ func (h *Hub) checkPatterns(s *session.Session, patterns [][]byte) reply.Error {
 	return ""
 }
 
-// matchHere appends to list the patterns that match a channel name and have subscribers on this node. If that exceeds
-// the budget, heavy holds the subscribers whose patterns were not all matched. The caller holds the lock.
+// matchLocal appends to list the patterns that match a channel name and have subscribers on this node. If matching
+// exceeds the budget, overBudget holds the subscribers whose patterns were not all evaluated. The caller must hold
+// h.mu.
 func (h *Hub) matchLocal(list []*topic, name []byte) (matched []*topic, overBudget []*subscriber, steps int) {
 	budget := matchBudget(name)
 	for _, t := range h.patterns {
@@ -83,8 +86,8 @@ type unmatched struct {
 	patterns []string
 }
 
-// matchFairly starts over with a new budget, which it divides among the users, and each user's share among that user's
-// connections. A user therefore gains nothing by opening more connections.
+// matchFairly restarts matching with a new budget. It divides the budget among the users, and each user's share among
+// that user's connections, so a user gains nothing by opening more connections.
 func (h *Hub) matchFairly(name []byte) (matched []*topic, overBudget []*subscriber) {
 	users := map[string][]*unmatched{}
 	for _, sub := range h.sessions {
@@ -122,8 +125,8 @@ func (h *Hub) matchFairly(name []byte) (matched []*topic, overBudget []*subscrib
 	return matched, overBudget
 }
 
-// divide runs each job with an equal share of the budget, and then divides what is left among the unfinished jobs, for
-// as long as some job finishes. It returns the unfinished jobs, which are those that need the most.
+// shareBudget runs each job with an equal share of the budget, and redistributes the remainder among the unfinished
+// jobs for as long as some job finishes. It returns the unfinished jobs, which are the most expensive ones.
 func shareBudget[J any](jobs []J, budget *int, run func(job J, share *int) (finished bool)) []J {
 	for before := 0; len(jobs) > 0 && len(jobs) != before && *budget > 0; {
 		before = len(jobs)

@@ -9,64 +9,65 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
-// The topics of messages between nodes.
+// These are the topics of the pub/sub messages between nodes.
 const (
-	topicInterest peer.Topic = 'I' // questions: a list of interests
+	topicInterest peer.Topic = 'I' // an interestUpdate, which the receiver acknowledges
 	topicMessage  peer.Topic = 'P'
-	topicEvent    peer.Topic = 'E' // a message that tells of a key of the sender's
+	topicEvent    peer.Topic = 'E' // a keyspace event or MONITOR line from the sender
 )
 
 const (
-	// maxInterests is how many topics of one peer are kept. A peer that has more gets
-	// every message; it knows itself who listens.
+	// maxInterests limits the number of topics stored per peer. A peer that has more receives every message and does
+	// the filtering itself.
 	maxInterests = 1 << 22
-	// maxGone is how many topics that have lost their last listener may wait to be told to a
-	// peer. If there are more, the peer gets the whole list again.
+	// maxPendingRemovals limits the number of removed topics that may be waiting to be sent to a peer. Beyond the
+	// limit, the peer is sent a full update instead.
 	maxPendingRemovals = 1 << 16
-	// listBytes is about how large a list is: its receiver keeps the hub locked while it reads one.
+	// maxUpdateBytes is the approximate size limit of one update, because the receiver keeps its hub locked while it
+	// applies one.
 	maxUpdateBytes = 32 << 10
-	// retryAfter is the time until a list is sent again that the peer has refused: its directory
-	// is older or newer than this node's.
+	// retryInterval is the delay before resending an update that the peer rejected because its topology was older or
+	// newer than this node's.
 	retryInterval = 200 * time.Millisecond
-	// confirmPatience is how long a subscription waits until all peers know of it: longer than it
-	// takes to suspect a peer that is gone.
+	// confirmTimeout is how long a subscription waits for all peers to acknowledge it. It is longer than the time
+	// needed to suspect a failed peer.
 	confirmTimeout = 2 * time.Second
 )
 
-// peerNode is another node: what it was told of this node's listeners, and what it has told of its own.
+// peerNode holds the state of the subscription exchange with one peer, in both directions.
 type peerNode struct {
 	number      topology.MemberNumber
-	incarnation uint64 // of its process: another one knows nothing, and is not known
+	incarnation uint64 // a new incarnation of the peer starts with no state on either side
 	outbound    outboundState
 	inbound     inboundState
 }
 
-// told is what a peer knows of this node's listeners. One list is sent at a time, so that none
-// overtakes another; what changes meanwhile is in the next one.
+// outboundState tracks what a peer knows of this node's subscriptions. Only one update is in flight at a time, so
+// updates cannot be reordered. Changes made in the meantime go into the next update.
 type outboundState struct {
-	dirty       map[topicKey]struct{} // what has changed since it was told
-	acked       uint64                // the hub's version that the peer knows
-	inFlight    bool                  // a list is under way
-	needsFull   bool                  // the whole list is to be told, from the start
-	sendingFull bool                  // it is being told
-	late        bool                  // it has not answered in time: clients do not wait for it until it does
+	dirty       map[topicKey]struct{} // topics that have changed since they were last sent
+	acked       uint64                // the latest hub version that the peer has acknowledged
+	inFlight    bool                  // an update is awaiting its response
+	needsFull   bool                  // the next update must start a full update
+	sendingFull bool                  // a full update is in progress
+	late        bool                  // the peer missed confirmTimeout; clients do not wait for it until it responds
 }
 
-// heard is what a peer has told of its listeners.
+// inboundState tracks the updates that this node has received from a peer.
 type inboundState struct {
-	serial        uint64 // of the last list
-	round         uint64 // serial of the first part of the last whole list
-	receivingFull bool   // parts of it are still to come
-	complete      bool   // a whole list is there
-	size          int    // topics
-	overflow      bool   // more than maxInterests
+	serial        uint64 // serial of the last update applied
+	round         uint64 // serial of the first message of the latest full update
+	receivingFull bool   // a full update is in progress
+	complete      bool   // at least one full update has been received
+	size          int    // number of topics stored for the peer
+	overflow      bool   // the peer has more than maxInterests topics
 }
 
-// everything tells whether the peer gets all messages, as its listeners are not known.
+// needsAllMessages reports whether the peer must be sent every message because its subscriptions are not fully known.
 func (d *inboundState) needsAllMessages() bool { return !d.complete || d.overflow }
 
-// Follow makes the hub follow a newer directory, before the streams do. Calls must not
-// overlap.
+// ApplyTopology updates the hub's set of peers. Call it before the new topology is applied to the peer connections.
+// Calls must not be concurrent.
 func (h *Hub) ApplyTopology(d *topology.Topology) {
 	h.mu.Lock()
 	if me := d.LocalMember(); me != nil {
@@ -93,13 +94,13 @@ func (h *Hub) ApplyTopology(d *topology.Topology) {
 	h.syncPeers()
 }
 
-// forgetPeer forgets a peer and all that it has told.
+// removePeer removes a peer and all of its interests.
 func (h *Hub) removePeer(p *peerNode) {
 	delete(h.peers, p.number)
 	h.removeStaleInterests(p, ^uint64(0))
 }
 
-// sweep removes the interests of a peer that it has told before a round.
+// removeStaleInterests removes the peer's interests that were last set before the given round.
 func (h *Hub) removeStaleInterests(p *peerNode, round uint64) {
 	for k := range numKinds {
 		for _, t := range h.topics[k] {
@@ -112,10 +113,10 @@ func (h *Hub) removeStaleInterests(p *peerNode, round uint64) {
 	}
 }
 
-// reflect updates h.all and h.listeners after a change of what peers have told.
+// refreshUnfilteredPeers recomputes h.unfilteredPeers and adjusts h.listeners after a peer's state has changed.
 func (h *Hub) refreshUnfilteredPeers() {
 	before := len(h.unfilteredPeers)
-	h.unfilteredPeers = h.unfilteredPeers[:0:0] // publishers may be reading it
+	h.unfilteredPeers = h.unfilteredPeers[:0:0] // allocate a new slice, because publishers may be reading the old one
 	for number, p := range h.peers {
 		if p.inbound.needsAllMessages() {
 			h.unfilteredPeers = append(h.unfilteredPeers, number)
@@ -124,7 +125,7 @@ func (h *Hub) refreshUnfilteredPeers() {
 	h.listeners.Add(int64(len(h.unfilteredPeers) - before))
 }
 
-// opened is called when the first stream to a peer is up.
+// onPeerConnected is called when the first connection to a peer is established.
 func (h *Hub) onPeerConnected(to topology.MemberNumber) {
 	h.mu.Lock()
 	p := h.peers[to]
@@ -139,15 +140,15 @@ func (h *Hub) onPeerConnected(to topology.MemberNumber) {
 
 func (t *outboundState) restart() { t.needsFull, t.sendingFull, t.acked, t.dirty = true, false, 0, nil }
 
-// ack is called when the peer has taken a list. If the whole list must be told again, the
-// acknowledgement is worth nothing: the peer may have forgotten what it took.
+// ack records that the peer has applied an update. The acknowledgement is ignored if a full update is pending, because
+// the peer may have lost its state since.
 func (t *outboundState) ack(through uint64) {
 	if t.late = false; !t.needsFull {
 		t.acked = through
 	}
 }
 
-// changed notes for all peers that the number of a topic's listeners has changed.
+// markDirty records, for every peer, that the subscriber count of a topic has changed.
 func (h *Hub) markDirty(key topicKey) {
 	h.version++
 	for _, p := range h.peers {
@@ -165,7 +166,7 @@ func (h *Hub) markDirty(key topicKey) {
 	}
 }
 
-// push tells all peers what they do not know yet. It does not wait.
+// syncPeers sends pending changes to all peers. It does not block.
 func (h *Hub) syncPeers() {
 	h.mu.RLock()
 	if len(h.peers) == 0 {
@@ -197,7 +198,8 @@ func (h *Hub) syncPeer(p *peerNode) {
 	})
 }
 
-// next makes the next list for a peer. A peer that has taken it knows all versions up to through.
+// nextUpdate builds the next update for a peer. Once the peer has applied it, the peer knows every hub version up to
+// through.
 func (h *Hub) nextUpdate(p *peerNode) (l interestUpdate, through uint64) {
 	t := &p.outbound
 	if t.needsFull {
@@ -238,7 +240,7 @@ func (h *Hub) nextUpdate(p *peerNode) (l interestUpdate, through uint64) {
 	return l, through
 }
 
-// answered is called when a peer has taken a list (ok), or has not.
+// onUpdateResponse handles the outcome of an update. ok reports whether the peer applied it.
 func (h *Hub) onUpdateResponse(p *peerNode, through uint64, ok bool) {
 	h.mu.Lock()
 	t := &p.outbound
@@ -256,12 +258,12 @@ func (h *Hub) onUpdateResponse(p *peerNode, through uint64, ok bool) {
 	switch {
 	case ok:
 		h.syncPeer(p)
-	case h.server.PeerNet.Reachable(p.number): // else opened will tell
+	case h.server.PeerNet.Reachable(p.number): // otherwise onPeerConnected resends it
 		time.AfterFunc(retryInterval, func() { h.syncPeer(p) })
 	}
 }
 
-// receiveInterest takes a list of a peer.
+// receiveInterest handles an interestUpdate from a peer.
 func (h *Hub) receiveInterest(from topology.MemberNumber, content []byte, respond func([]byte)) error {
 	l, err := parseInterestUpdate(content)
 	if err != nil || respond == nil {
@@ -286,12 +288,13 @@ func (h *Hub) receiveInterest(from topology.MemberNumber, content []byte, respon
 	return nil
 }
 
-// learn takes a list and returns its number, or 0 if a list before it is missing.
+// applyUpdate applies an update and returns its serial number. It returns 0 if the update is stale or an earlier one is
+// missing.
 func (h *Hub) applyUpdate(p *peerNode, l *interestUpdate) (applied uint64) {
 	d := &p.inbound
 	before := d.needsAllMessages()
 	switch {
-	case l.serial <= d.serial: // late: its sender has given it up
+	case l.serial <= d.serial: // stale: the sender has already abandoned this update
 		return 0
 	case l.flags&updateFirst != 0:
 		d.round, d.receivingFull = l.serial, true

@@ -16,8 +16,8 @@ var publishSpec = command.Spec{
 	Number:     157,
 	Group:      command.GroupPubSub,
 	Since:      "2.0.0",
-	Summary:    "Sends a message to those who listen to a channel",
-	Complexity: "O(N+M), N the channel's listeners and M the patterns of all clients",
+	Summary:    "Publishes a message to a channel",
+	Complexity: "O(N+M), where N is the number of subscribers of the channel and M is the number of subscribed patterns",
 	Arity:      3,
 	Flags:      command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
 	Route:      command.RouteLocal,
@@ -32,8 +32,8 @@ var spublishSpec = command.Spec{
 	Number:     206,
 	Group:      command.GroupPubSub,
 	Since:      "7.0.0",
-	Summary:    "Sends a message to those who listen to a shard channel",
-	Complexity: "O(N), N the channel's listeners",
+	Summary:    "Publishes a message to a shard channel",
+	Complexity: "O(N), where N is the number of subscribers of the channel",
 	Arity:      3,
 	Flags:      command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
 	Keys:       command.Key1(command.NotKey),
@@ -44,8 +44,8 @@ var spublishSpec = command.Spec{
 	},
 }
 
-// publish is PUBLISH and SPUBLISH. In a transaction or a script the message goes
-// out once that is committed; who will get it is counted at once.
+// publish returns the handler for PUBLISH or SPUBLISH. In a transaction or script, the receivers are counted
+// immediately, but the message is sent only after the commit.
 func publish(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		h, name, message := hubOf(s), r.Args[1], r.Args[2]
@@ -77,13 +77,13 @@ func publish(k kind) session.LocalHandler {
 	}
 }
 
-const errFanOut reply.Error = "ERR the copies of this message for all its subscribers exceed maximum allowed size " +
-	"(proto-max-reply-len); nothing was published"
+const errFanOut reply.Error = "ERR the copies of this message for all subscribers exceed the maximum allowed size (proto-max-reply-len); nothing was published"
 
-// minCheckedMessage is the size below which a message's fan-out is not computed, because that costs as much as sending it.
+// minCheckedMessage is the message size below which the fan-out is not checked, because the check would cost as much as
+// sending the message.
 const minCheckedMessage = 4 << 10
 
-// refusal returns why a client may not publish a message, or "" if it may.
+// checkPublish returns an error if a client may not publish the message, and "" otherwise.
 func (h *Hub) checkPublish(k kind, name, message []byte) reply.Error {
 	if isSentinelChannel(name) {
 		return errSentinelChannel
@@ -96,10 +96,11 @@ func (h *Hub) checkPublish(k kind, name, message []byte) reply.Error {
 	return ""
 }
 
-// messageFraming is about how many bytes RESP adds to a message.
+// messageFraming is the approximate RESP overhead of a message, in bytes.
 const messageFraming = 64
 
-// tellReplicas sends a message to the Redis servers that follow the cluster, for their subscribers.
+// propagateDownstream forwards a published message to the downstream Redis servers, so that their subscribers receive
+// it.
 func propagateDownstream(f *feed.Feed, r *session.LocalCall) {
 	db, name, args := *r.DB, strings.ToUpper(r.Cmd.Name), argbuf.Clone(r.Args[1:])
 	if r.Tx == nil {

@@ -12,7 +12,7 @@ var pubsubSpec = command.Spec{
 	Number:     158,
 	Group:      command.GroupPubSub,
 	Since:      "2.8.0",
-	Summary:    "Who listens to what",
+	Summary:    "Inspects channels and subscriptions",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -31,8 +31,8 @@ var pubsubChannelsSpec = command.Spec{
 	Number:     159,
 	Group:      command.GroupPubSub,
 	Since:      "2.8.0",
-	Summary:    "The channels that somebody listens to",
-	Complexity: "O(N), N the channels, for names and patterns of bounded length",
+	Summary:    "Lists the channels that have subscribers",
+	Complexity: "O(N), where N is the number of channels, for names and patterns of bounded length",
 	Arity:      -2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
@@ -47,7 +47,7 @@ var pubsubHelpSpec = command.Spec{
 	Number:     160,
 	Group:      command.GroupPubSub,
 	Since:      "6.2.0",
-	Summary:    "What PUBSUB can do",
+	Summary:    "Describes the PUBSUB subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -59,7 +59,7 @@ var pubsubNumpatSpec = command.Spec{
 	Number:     161,
 	Group:      command.GroupPubSub,
 	Since:      "2.8.0",
-	Summary:    "How many different patterns clients listen to",
+	Summary:    "Returns the number of distinct subscribed patterns",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
@@ -72,8 +72,8 @@ var pubsubNumsubSpec = command.Spec{
 	Number:     162,
 	Group:      command.GroupPubSub,
 	Since:      "2.8.0",
-	Summary:    "How many clients listen to channels",
-	Complexity: "O(N), N the channels named",
+	Summary:    "Returns the number of subscribers of each given channel",
+	Complexity: "O(N), where N is the number of channels given",
 	Arity:      -2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
@@ -88,8 +88,8 @@ var pubsubShardchannelsSpec = command.Spec{
 	Number:     163,
 	Group:      command.GroupPubSub,
 	Since:      "7.0.0",
-	Summary:    "The shard channels that somebody listens to",
-	Complexity: "O(N), N the shard channels, for names and patterns of bounded length",
+	Summary:    "Lists the shard channels that have subscribers",
+	Complexity: "O(N), where N is the number of shard channels, for names and patterns of bounded length",
 	Arity:      -2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
@@ -104,8 +104,8 @@ var pubsubShardnumsubSpec = command.Spec{
 	Number:     164,
 	Group:      command.GroupPubSub,
 	Since:      "7.0.0",
-	Summary:    "How many clients listen to shard channels",
-	Complexity: "O(N), N the shard channels named",
+	Summary:    "Returns the number of subscribers of each given shard channel",
+	Complexity: "O(N), where N is the number of shard channels given",
 	Arity:      -2,
 	Flags:      command.PubSub | command.Loading | command.Stale,
 	Route:      command.RouteLocal,
@@ -163,9 +163,9 @@ func numpat(s *session.Session, r *session.LocalCall) {
 	r.Out.Int(int64(hubOf(s).patternCount(s.Port.NodeScoped(r.Cmd))))
 }
 
-// refuseIfPartial writes an error, and returns true, if this node's view of the cluster's subscriptions may be out of
-// date. That is so while another node is suspected or has been unreachable for confirmPatience, because that node then
-// confirms subscriptions without waiting for this one.
+// refuseIfPartial writes an error and returns true if this node's view of the cluster's subscriptions may be out of
+// date. That is the case while a peer is suspected or has been unreachable for confirmTimeout, because the peer then
+// confirms subscriptions without waiting for this node.
 func refuseIfPartial(s *session.Session, r *session.LocalCall) bool {
 	if s.Port.NodeScoped(r.Cmd) {
 		return false
@@ -179,7 +179,7 @@ func refuseIfPartial(s *session.Session, r *session.LocalCall) bool {
 	if len(unreachable) == 0 {
 		return false
 	}
-	r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + s.Server.Unresponsive(unreachable) + ": its subscribers are not known"))
+	r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + s.Server.Unresponsive(unreachable) + ": its subscribers are unknown"))
 	return true
 }
 

@@ -18,10 +18,10 @@ import (
 	"github.com/troupedb/troupe/cmd/server"
 )
 
-// patience is how long a test waits for what must happen at last.
+// testTimeout is how long a test waits for an expected event.
 const testTimeout = 20 * time.Second
 
-// node starts a node with two loops, or the portable driver.
+// startNode starts a node with two event loops, or with the portable driver.
 func startNode(t *testing.T, portable bool) *server.Gateway {
 	t.Helper()
 	cfg := server.DefaultConfig()
@@ -34,7 +34,7 @@ func startNode(t *testing.T, portable bool) *server.Gateway {
 	return g
 }
 
-// each runs a test with both drivers.
+// eachDriver runs a test with both drivers.
 func eachDriver(t *testing.T, f func(t *testing.T, g *server.Gateway)) {
 	for name, portable := range map[string]bool{"loops": false, "portable": true} {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +45,7 @@ func eachDriver(t *testing.T, f func(t *testing.T, g *server.Gateway)) {
 	}
 }
 
-// raw is a client that sees every byte.
+// rawClient is a test client that reads RESP directly.
 type rawClient struct {
 	net.Conn
 	t  *testing.T
@@ -63,7 +63,7 @@ func dial(t *testing.T, g *server.Gateway) *rawClient {
 	return &rawClient{c, t, bufio.NewReader(c)}
 }
 
-// resp3 makes a client speak RESP3.
+// resp3 switches the client to RESP3.
 func (c *rawClient) resp3() *rawClient {
 	c.t.Helper()
 	c.send("HELLO 3")
@@ -78,7 +78,7 @@ func (c *rawClient) send(lines ...string) {
 	}
 }
 
-// one reads a reply and returns it with its elements on one line.
+// read reads one reply and returns its elements on a single line.
 func (c *rawClient) read() string {
 	c.t.Helper()
 	line, err := c.in.ReadString('\n')
@@ -119,7 +119,7 @@ func (c *rawClient) expect(want ...string) {
 	}
 }
 
-// do sends a command and expects its reply.
+// do sends a command and checks its reply.
 func (c *rawClient) do(command, want string) {
 	c.t.Helper()
 	c.send(command)
@@ -159,8 +159,7 @@ func TestMessages(t *testing.T) {
 	})
 }
 
-// A client gets its own message before the answer, and after those published
-// before it.
+// A subscribed publisher receives its own message before the reply to PUBLISH, and after messages published earlier.
 func TestOwnMessageComesBeforeTheReply(t *testing.T) {
 	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		c, p := dial(t, g).resp3(), dial(t, g)
@@ -220,7 +219,7 @@ func TestPublishInTransactionsAndScripts(t *testing.T) {
 	})
 }
 
-// Each listener gets all messages of each publisher, in their order.
+// Each subscriber receives all messages of each publisher, in order.
 func TestOrderOfEachPublisher(t *testing.T) {
 	eachDriver(t, func(t *testing.T, g *server.Gateway) {
 		const publishers, messages, listeners = 6, 400, 6
@@ -264,7 +263,7 @@ func inOrder(t *testing.T, sub *redis.PubSub, publishers, messages int) {
 	}
 }
 
-// publishAll publishes in bursts.
+// publishAll publishes numbered messages in pipelines of 16.
 func publishAll(t *testing.T, g *server.Gateway, p, messages int) {
 	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: testTimeout})
 	defer client.Close()
@@ -283,8 +282,7 @@ func publishAll(t *testing.T, g *server.Gateway, p, messages int) {
 	}
 }
 
-// A listener that does not read is disconnected; the publisher and the others
-// do not notice.
+// A subscriber that does not read is disconnected, without affecting the publisher or other subscribers.
 func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	for name, limit := range map[string]string{"hard": "2mb 0 0", "soft": "0 1mb 0"} {
 		t.Run(name, func(t *testing.T) {
@@ -300,17 +298,17 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 				sent := 0
 				for end := time.Now().Add(testTimeout / 2); g.Server.Stats.OutputDisconnects.Load() == 0; sent++ {
 					if time.Now().After(end) {
-						t.Fatalf("was not cut off by %d messages", sent)
+						t.Fatalf("the slow subscriber was not disconnected after %d messages", sent)
 					}
 					p.send("PUBLISH ch " + message)
 					p.read()
 					good.expect("*3 message ch " + message)
 				}
 				if n := g.Server.Stats.OutputDisconnects.Load(); n != 1 {
-					t.Errorf("%d were cut off", n)
+					t.Errorf("%d subscribers were disconnected, want 1", n)
 				}
 				if got, _ := io.Copy(io.Discard, slow.in); got > int64(sent+1)*int64(len(message)+100) {
-					t.Errorf("the slow listener got %d bytes", got)
+					t.Errorf("the slow subscriber received %d bytes", got)
 				}
 				for range 1000 {
 					p.send("PUBLISH ch x")
@@ -318,7 +316,7 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 						return
 					}
 				}
-				t.Error("the slow listener is still there")
+				t.Error("the slow subscriber is still subscribed")
 			})
 		})
 	}
@@ -339,7 +337,7 @@ func TestKeyspaceEvents(t *testing.T) {
 			p.expect("+OK")
 			c.expect("*4 pmessage __key* __keyspace@3__:k set", "*4 pmessage __key* __keyevent@3__:set k",
 				"*3 message ch next")
-			if line := c.read(); line == "*4 pmessage __key* __keyspace@0__:k del" { // the first round: k was there
+			if line := c.read(); line == "*4 pmessage __key* __keyspace@0__:k del" { // k exists only in the first round
 				c.expect("*4 pmessage __key* __keyevent@0__:del k", "*4 pmessage __key* __keyspace@0__:a set")
 			} else if line != "*4 pmessage __key* __keyspace@0__:a set" {
 				t.Fatalf("got %q", line)
@@ -376,7 +374,7 @@ func TestNoSubscriptionOrGoroutineLeaks(t *testing.T) {
 				break
 			}
 			if time.Now().After(end) {
-				t.Fatal("subscriptions outlive their clients")
+				t.Fatal("subscriptions remain after their clients have disconnected")
 			}
 		}
 		p.do("PUBLISH ch x", ":0")
@@ -385,7 +383,7 @@ func TestNoSubscriptionOrGoroutineLeaks(t *testing.T) {
 	}
 	for end := time.Now().Add(testTimeout); runtime.NumGoroutine() > before; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d goroutines, %d before", runtime.NumGoroutine(), before)
+			t.Fatalf("%d goroutines are running, want at most %d", runtime.NumGoroutine(), before)
 		}
 	}
 }

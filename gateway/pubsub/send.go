@@ -11,14 +11,14 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// sender sends messages to other nodes and keeps them in order: *peer.Loop for a session on its
-// loop, *peer.Net for all others together.
+// sender sends messages to other nodes in order. A session uses the *peer.Loop of its event loop, and all other callers
+// share the *peer.Network.
 type sender interface {
 	Send(to topology.MemberNumber, t peer.Topic, content []byte) bool
 }
 
-// senderOf returns a session's sender. It is called on the session's loop or, once the
-// connection has ended, on any goroutine.
+// senderOf returns the sender for a session. It must be called on the session's event loop, unless the connection has
+// closed.
 func (h *Hub) senderOf(s *session.Session) sender {
 	if s.Conn.Closing() {
 		return h.server.PeerNet
@@ -26,20 +26,21 @@ func (h *Hub) senderOf(s *session.Session) sender {
 	return session.LoopOf(s.Conn.Worker())
 }
 
-// target is another node that gets a message, and how many listeners it has.
+// target is a peer that a message is sent to, with its number of subscribers.
 type target struct {
 	node  topology.MemberNumber
 	count int
 }
 
-// usualTargets is for how many nodes no memory is allocated.
+// inlineTargets is the number of targets that fit on the stack.
 const inlineTargets = 8
 
-// usualMatches is for how many matching patterns no memory is allocated.
+// inlineMatches is the number of matching patterns that fit on the stack.
 const inlineMatches = 8
 
-// publish sends a message to all listeners, and returns their number and the steps that matching took. self is the
-// session that publishes, if this is its loop, else nil: its own copy goes to its output at once, before any reply.
+// publish sends a message to all subscribers. It returns their number and the steps spent on pattern matching. self is
+// the publishing session if publish runs on that session's event loop, and nil otherwise. If self is subscribed, its
+// copy is written to its output immediately, ahead of the reply.
 func (h *Hub) publish(k kind, name, message []byte, self *session.Session, to sender) (receivers, steps int) {
 	h.flushEvents()
 	return h.send(topicMessage, k, name, message, self, to)
@@ -64,12 +65,12 @@ func (h *Hub) send(topic peer.Topic, k kind, name, message []byte, self *session
 	return receivers, steps
 }
 
-// messageHead is more than a message between nodes takes beside its words.
+// messageHeaderBytes is an upper bound on the size of a peer message, excluding the channel name and payload.
 const messageHeaderBytes = 16
 
-// deliverHere sends a message, which it may keep, to the listeners on this node. The caller holds the lock. foreign
-// tells that it is a keyspace event or a command of another node: clients of a Redis Cluster do not get it, as
-// they ask every node for its own.
+// deliverLocal delivers a message to the subscribers on this node, and may retain it. foreign is true for a keyspace
+// event or MONITOR line from another node. Cluster-mode clients do not receive those, because they subscribe to each
+// node separately. The caller must hold h.mu.
 func (h *Hub) deliverLocal(k kind, name, message []byte, self *session.Session, foreign bool) (receivers, steps int) {
 	d := delivery{
 		self: self, foreign: foreign, limit: &h.server.Limits.Load().Output[session.ClassPubSub], budget: h.maxFanOut(),
@@ -90,7 +91,7 @@ func (h *Hub) deliverLocal(k kind, name, message []byte, self *session.Session, 
 	matched, overBudget, steps := h.matchLocal(buf[:0], name)
 	for _, sub := range overBudget {
 		if !foreign || !sub.s.Port.ClusterMode {
-			sub.disconnect() // It must not miss a message silently.
+			sub.disconnect() // A subscriber must never miss a message silently.
 		}
 	}
 	for _, t := range matched {
@@ -100,21 +101,22 @@ func (h *Hub) deliverLocal(k kind, name, message []byte, self *session.Session, 
 	return receivers, steps
 }
 
-// maxFanOut returns how many bytes the copies of one message may take on this node, apart from the first copy. Every
-// subscriber's connection gets a copy, so this is the reply limit applied to a message.
+// maxFanOut returns the number of bytes that the copies of one message may occupy on this node, excluding the first
+// copy. Each subscriber's connection gets its own copy, so this applies the reply limit to messages.
 func (h *Hub) maxFanOut() int { return h.server.Env.Config.Load().ReplyLimit(engine.Normal) }
 
-// delivery is the delivery of one message to the subscribers on this node.
+// delivery holds the state for delivering one message to the subscribers on this node.
 type delivery struct {
 	self    *session.Session
 	foreign bool
 	limit   *session.OutputLimit
-	budget  int // bytes that further copies may take
+	budget  int // bytes left for further copies
 }
 
-// deliver sends the message to a topic's subscribers, and encodes it only if one of them takes it. Subscribers for whom
-// there is no room are disconnected, as if they had fallen behind, because they must not miss a message silently.
-// PUBLISH refuses such a message beforehand, but keyspace events and MONITOR cannot.
+// deliver sends the message to a topic's subscribers, encoding it only if there is a recipient. Once the budget is
+// exhausted, the remaining subscribers are disconnected as if they had fallen behind, because they must not miss a
+// message silently. PUBLISH rejects such a message in advance, but keyspace events and MONITOR lines cannot be
+// rejected.
 func (d *delivery) deliver(t *topic, encoded func() []byte) {
 	var msg []byte
 	for _, sub := range t.subs {
@@ -140,13 +142,13 @@ func (d *delivery) deliver(t *topic, encoded func() []byte) {
 	}
 }
 
-// targets appends the other nodes that have listeners to a message, and those that have not yet
-// told which they have. The caller holds the lock.
+// appendTargets appends the peers that have subscribers for a message, and the peers whose subscriptions are not fully
+// known. The caller must hold h.mu.
 func (h *Hub) appendTargets(list []target, k kind, name []byte) (_ []target, steps int) {
 	if len(h.peers) == 0 {
 		return list, 0
 	}
-	if k != monitorKind { // else MONITOR is answered once all nodes know of it
+	if k != monitorKind { // not needed for MONITOR, whose reply waits until all peers know of it
 		for _, node := range h.unfilteredPeers {
 			list = append(list, target{node, 0})
 		}
@@ -171,7 +173,8 @@ func (h *Hub) appendTargets(list []target, k kind, name []byte) (_ []target, ste
 	return list, matchBudget(name) - budget
 }
 
-// allPeers appends the peers that are not yet in the list, so that each matches the message against its own patterns.
+// appendAllPeers appends the peers that are not yet in the list, so that each matches the message against its own
+// patterns.
 func (h *Hub) appendAllPeers(list []target) []target {
 	for node := range h.peers {
 		if !slices.ContainsFunc(list, func(t target) bool { return t.node == node }) {
@@ -193,8 +196,8 @@ func (t *topic) appendTargets(list []target) []target {
 	return list
 }
 
-// receivers returns how many listeners a message would reach now, and whether it must be sent:
-// there may be a node whose listeners are not known.
+// countReceivers returns the number of subscribers that a message would reach now. mustSend can be true even if n is 0,
+// because some subscriptions may be unknown.
 func (h *Hub) countReceivers(k kind, name []byte) (n int, mustSend bool) {
 	var buf [inlineTargets]target
 	h.mu.RLock()
@@ -219,7 +222,7 @@ func (h *Hub) countReceivers(k kind, name []byte) (n int, mustSend bool) {
 	return n, mustSend || n > 0 || len(targets) > 0
 }
 
-// receive returns the function that takes other nodes' messages, or their keyspace events.
+// peerListener returns the listener for messages from peers, or for their keyspace events if events is true.
 func (h *Hub) peerListener(events bool) peer.Listener {
 	return func(_ topology.MemberNumber, content []byte, respond func([]byte)) error {
 		k, name, message, err := parseMessage(content)
@@ -230,7 +233,7 @@ func (h *Hub) peerListener(events bool) peer.Listener {
 		if k == monitorKind {
 			message = bytes.Clone(message)
 		}
-		h.flushEvents() // events that its publisher may have seen come before it
+		h.flushEvents() // deliver events first, because the publisher may already have observed them
 		h.mu.RLock()
 		defer h.mu.RUnlock()
 		h.deliverLocal(k, name, message, nil, events)
@@ -238,14 +241,13 @@ func (h *Hub) peerListener(events bool) peer.Listener {
 	}
 }
 
-// Exchanged returns how many messages went to other nodes, and came from them.
+// PeerMessageCounts returns the number of messages sent to and received from other nodes.
 func (h *Hub) PeerMessageCounts() (sent, received uint64) { return h.sent.Load(), h.received.Load() }
 
-// messageWords are the first elements of messages.
+// messageTypes holds the first element of a message for each kind of subscription.
 var messageTypes = [numKinds][]byte{channelKind: []byte("message"), patternKind: []byte("pmessage"), shardChannelKind: []byte("smessage")}
 
-// encode makes a message, but for its first byte: that tells the protocol
-// versions apart, and is all that does.
+// encodeMessage encodes a message without its first byte, which is the only difference between RESP2 and RESP3.
 func encodeMessage(elements ...[]byte) []byte {
 	n := len("*4\r\n")
 	for _, element := range elements {

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands are the commands of this package.
+// Commands lists the pub/sub commands and MONITOR.
 var Commands = []session.Command{
 	{Spec: &subscribeSpec, Run: subscribe(channelKind)},
 	{Spec: &psubscribeSpec, Run: subscribe(patternKind)},
@@ -25,14 +25,15 @@ var Commands = []session.Command{
 	{Spec: &pubsubHelpSpec, Run: help},
 }
 
-// The first elements of what answers a subscription, and its end.
+// These are the first elements of the replies to subscribe and unsubscribe commands.
 var (
 	subscribeReplyTypes   = [numKinds]string{channelKind: "subscribe", patternKind: "psubscribe", shardChannelKind: "ssubscribe"}
 	unsubscribeReplyTypes = [numKinds]string{channelKind: "unsubscribe", patternKind: "punsubscribe", shardChannelKind: "sunsubscribe"}
 )
 
-// subscribe is SUBSCRIBE and its kin: a reply for each name. In a transaction it
-// takes place at once, as there is nothing about it that others could see half of.
+// subscribe returns the handler for SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE, which writes one reply per name. In a
+// transaction the subscription takes effect immediately, because it has no partial state that other clients could
+// observe.
 func subscribe(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		if k == patternKind {
@@ -54,7 +55,8 @@ func subscribe(k kind) session.LocalHandler {
 	}
 }
 
-// unsubscribe is UNSUBSCRIBE and its kin, of some or of all names.
+// unsubscribe returns the handler for UNSUBSCRIBE, PUNSUBSCRIBE or SUNSUBSCRIBE. Without arguments, the handler removes
+// all subscriptions of its kind.
 func unsubscribe(k kind) session.LocalHandler {
 	return func(s *session.Session, r *session.LocalCall) {
 		h, start := hubOf(s), len(r.Out.Buf)
@@ -70,7 +72,7 @@ func unsubscribe(k kind) session.LocalHandler {
 		for _, name := range names {
 			h.unsubscribe(s, k, name)
 			if sub != nil && r.Tx == nil {
-				sub.flushQueue() // published before it, so it comes before it
+				sub.flushQueue() // messages published earlier must precede this reply
 			}
 			writeUnsubscribeHeader(r.Out, k)
 			r.Out.BulkString(name)
@@ -90,8 +92,8 @@ func writeUnsubscribeHeader(out *reply.Writer, k kind) {
 	out.BulkString(unsubscribeReplyTypes[k])
 }
 
-// count is the number in the replies: channels and patterns are counted
-// together, shard channels by themselves.
+// subscriptionCount returns the count that appears in subscribe and unsubscribe replies. Channels and patterns are
+// counted together, and shard channels separately.
 func subscriptionCount(s *session.Session, k kind) int64 {
 	if k == shardChannelKind {
 		return int64(s.SubKinds[shardChannelKind])
@@ -99,8 +101,8 @@ func subscriptionCount(s *session.Session, k kind) int64 {
 	return int64(s.SubKinds[channelKind] + s.SubKinds[patternKind])
 }
 
-// keep makes the replies, which are from start on, come even to a client that wants
-// none, and once all nodes know what they say. In a transaction they do not wait.
+// finishReplies exempts the replies written from offset start from CLIENT REPLY suppression, and holds them until all
+// peers know of the change. In a transaction it only starts propagating the change.
 func (h *Hub) finishReplies(s *session.Session, r *session.LocalCall, sub *subscriber, start int) {
 	if r.Tx == nil {
 		s.Replies.ProtectOutput()

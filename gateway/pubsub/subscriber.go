@@ -9,22 +9,22 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// subscriber is a session that listens. What it listens to is guarded by the
-// hub, the queue by its own mutex.
+// subscriber is a session that has subscriptions. The subscriptions are guarded by the hub's mutex, and the queue by
+// mu.
 type subscriber struct {
 	s       *session.Session
 	mailbox *mailbox
-	topics  [numKinds]map[string]uint64 // when it subscribed, as a count
+	topics  [numKinds]map[string]uint64 // maps each name to its position in subscription order
 	counter uint64
-	user    string // the name of the user at the last subscription
+	user    string // user name at the time of the latest subscription
 	quota   searchQuota
 
 	mu             sync.Mutex
-	queue          [][]byte // messages for the loop to write
-	bytes          int64    // in queue
-	scheduled      bool     // is in box.due
-	closed         bool     // was disconnected, or has left
-	held           bool     // the queue waits for a reply that must be written first
+	queue          [][]byte // messages waiting for the event loop to write them
+	bytes          int64    // total size of queue
+	scheduled      bool     // the subscriber is in mailbox.scheduled
+	closed         bool     // the subscriber was disconnected or removed
+	held           bool     // the queue is held until a pending reply has been written
 	softLimitTimer *time.Timer
 }
 
@@ -58,7 +58,7 @@ func (sub *subscriber) remove(k kind, name string) bool {
 	return true
 }
 
-// note updates the session's counts. It is called on the session's loop.
+// updateSessionCounts updates the subscription counts in the session. It runs on the session's event loop.
 func (sub *subscriber) updateSessionCounts(k kind) {
 	if k == monitorKind {
 		sub.s.Monitors = len(sub.topics[k]) > 0
@@ -119,18 +119,18 @@ func (sub *subscriber) disconnect() {
 	}
 }
 
-// gone reports whether the subscriber was disconnected or has left.
+// isClosed reports whether the subscriber was disconnected or removed.
 func (sub *subscriber) isClosed() bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	return sub.closed
 }
 
-// behind returns how many bytes the client has not taken.
+// backlog returns the number of bytes that are queued or not yet sent to the client.
 func (sub *subscriber) backlog() int64 { return sub.bytes + sub.s.Conn.Unsent() }
 
-// watch disconnects the subscriber if it is still over the soft limit after the limit's seconds.
-// They start again whenever the client exceeds the limit again.
+// startSoftLimitTimer arranges to disconnect the subscriber if it is still over the soft limit after limit.SoftSeconds.
+// The timer restarts each time the subscriber crosses the limit.
 func (sub *subscriber) startSoftLimitTimer(limit *session.OutputLimit) {
 	after := time.Duration(limit.SoftSeconds) * time.Second
 	if sub.softLimitTimer != nil {
@@ -147,14 +147,14 @@ func (sub *subscriber) startSoftLimitTimer(limit *session.OutputLimit) {
 	})
 }
 
-// cut closes the connection and drops the queue.
+// disconnectLocked drops the queue and closes the connection. The caller must hold sub.mu.
 func (sub *subscriber) disconnectLocked() {
 	sub.closed, sub.queue, sub.bytes = true, nil, 0
 	sub.s.Server.Stats.OutputDisconnects.Add(1)
 	sub.s.Conn.Post(sub.s.Conn.Close)
 }
 
-// end is for a subscriber that has left.
+// close drops the queue and stops the timer of a subscriber that has been removed.
 func (sub *subscriber) close() {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -164,14 +164,14 @@ func (sub *subscriber) close() {
 	}
 }
 
-// hold makes the queue wait, or ends that.
+// setHeld holds or releases the queue.
 func (sub *subscriber) setHeld(held bool) {
 	sub.mu.Lock()
 	sub.held = held
 	sub.mu.Unlock()
 }
 
-// write moves the queue into the connection's output. It is called on the loop.
+// flushQueue moves the queued messages to the connection's output. It runs on the session's event loop.
 func (sub *subscriber) flushQueue() {
 	sub.mu.Lock()
 	if sub.held {
@@ -186,11 +186,11 @@ func (sub *subscriber) flushQueue() {
 	}
 }
 
-// append writes one message. It is called on the loop.
+// writeMessage writes one message to the connection's output. It runs on the session's event loop.
 func (sub *subscriber) writeMessage(msg []byte) {
 	w := &sub.s.Conn.W
 	switch {
-	case msg[0] == monitorLinePrefix: // the same in both versions
+	case msg[0] == monitorLinePrefix: // MONITOR lines are identical in RESP2 and RESP3
 	case w.Resp3():
 		w.Buf = append(w.Buf, '>')
 	default:
@@ -200,18 +200,18 @@ func (sub *subscriber) writeMessage(msg []byte) {
 	sub.s.Server.Stats.NetOut.Add(uint64(len(msg)) + 1)
 }
 
-// mailbox are the subscribers of one loop that have messages to write.
+// mailbox collects the subscribers of one event loop that have messages to write.
 type mailbox struct {
 	worker any
-	refs   int // subscribers, guarded by the hub
+	refs   int // number of subscribers; guarded by the hub's mutex
 
 	mu        sync.Mutex
 	scheduled []*subscriber
 	spare     []*subscriber
 }
 
-// put makes the loop write the subscriber's queue. One posted function does so for all that are
-// put in before it runs.
+// schedule arranges for the event loop to write the subscriber's queue. A single posted function serves all subscribers
+// that are scheduled before it runs.
 func (b *mailbox) schedule(sub *subscriber) {
 	b.mu.Lock()
 	b.scheduled = append(b.scheduled, sub)
@@ -222,7 +222,7 @@ func (b *mailbox) schedule(sub *subscriber) {
 	}
 }
 
-// empty writes out the queues of the subscribers in the mailbox.
+// drain writes the queues of all scheduled subscribers.
 func (b *mailbox) drain() {
 	b.mu.Lock()
 	due := b.scheduled

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Access is the settings of access control.
+// Access holds the access control settings.
 type Access struct {
 	Users       *acl.Users
 	AllChannels bool  // acl-pubsub-default
@@ -19,24 +19,24 @@ type Access struct {
 	MaxFailures int   // auth-max-failures
 }
 
-// Guard is a node's own part of access control.
+// AccessControl holds the node-local state of access control.
 type AccessControl struct {
 	Log    access.Log
 	logins access.LoginLimiter
-	// Describe returns a client's line of CLIENT LIST.
+	// Describe returns a client's CLIENT LIST line.
 	Describe func(s *Session) string
-	// MayListen tells whether a client's user may have all of its subscriptions.
+	// SubscriptionsAllowed reports whether a client's user is permitted all of its current subscriptions.
 	SubscriptionsAllowed func(s *Session) bool
 }
 
-// The errors of a login.
+// These are the authentication errors.
 const (
 	ErrWrongPass       reply.Error = "WRONGPASS invalid username-password pair or user is disabled."
 	ErrTooManyFailures reply.Error = "ERR too many wrong passwords from this address (auth-max-failures): try again in a minute"
 )
 
-// Authenticate returns the user with this name and password, for a client at remote, "ip:port". The error is ErrWrongPass,
-// ErrBarred or LOADING. It may be called from any goroutine.
+// Authenticate returns the user with this name and password, for a client at remote ("ip:port"). It fails with
+// ErrWrongPass, ErrTooManyFailures or a LOADING error. It may be called from any goroutine.
 func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply.Error) {
 	l := srv.Limits.Load()
 	var u *acl.User
@@ -57,7 +57,7 @@ func (srv *Server) Authenticate(remote, name, password string) (*acl.User, reply
 	return u, ""
 }
 
-// Login makes a client the user with this name and password, for AUTH and HELLO.
+// Login authenticates the session with a user name and password. It is used by AUTH and HELLO.
 func (s *Session) Login(r *LocalCall, name, password string) reply.Error {
 	u, err := s.Server.Authenticate(s.Conn.Remote, name, password)
 	if err != "" {
@@ -69,8 +69,8 @@ func (s *Session) Login(r *LocalCall, name, password string) reply.Error {
 	return ""
 }
 
-// OpenAs opens connections that are logged in as a user from the start. They are for what the node itself sends on behalf
-// of somebody at remote, "ip:port".
+// OpenerAs returns an opener whose connections are already authenticated as user. The node uses such connections to
+// send commands on behalf of a client at remote ("ip:port").
 func (p *Port) OpenerAs(user *acl.User, remote string) eventloop.Opener {
 	return func(c *eventloop.Conn, w any) eventloop.Session {
 		c.Remote = remote
@@ -78,9 +78,9 @@ func (p *Port) OpenerAs(user *acl.User, remote string) eventloop.Opener {
 	}
 }
 
-// UsersChanged makes clients obey new users even if they send nothing. It may be called from any goroutine.
+// UsersChanged applies changed ACL users to all sessions, including idle ones. It may be called from any goroutine.
 func (srv *Server) UsersChanged() {
-	if srv.Loading() != "" { // Loaded does it
+	if srv.Loading() != "" { // FinishLoading revalidates all sessions
 		return
 	}
 	for _, s := range srv.Clients() {
@@ -88,15 +88,16 @@ func (srv *Server) UsersChanged() {
 	}
 }
 
-// followUser gives a session its user's present rules. It closes the connection if the user was deleted or may not have its
-// subscriptions any more. A command that may be the one that deleted the user is answered first.
+// refreshUser updates the session to its user's current rules. It closes the connection if the user has been deleted or
+// is no longer permitted its subscriptions. If the session's own command may have deleted the user, its reply is sent
+// first.
 func (s *Session) refreshUser(users *acl.Users) {
 	s.User = users.Current(s.User)
 	switch deleted := s.User == acl.Nobody; {
 	case deleted && s.last != nil && (s.last.Spec == &execSpec || isACL(s.last)):
 		s.closeDeletedUser()
 	case deleted, s.Subs > 0 && s.User.Restricted && !s.Server.ACL.SubscriptionsAllowed(s):
-		s.Conn.CloseAfterReply() // it gets no more messages
+		s.Conn.CloseAfterReply() // stops further messages from being delivered
 		s.Kill()
 	}
 }
@@ -109,8 +110,9 @@ func (s *Session) closeDeletedUser() {
 	}
 }
 
-// confirmLogin judges a client again that came before the node knew its cluster's users. It keeps its login only if these
-// would have allowed that, and what it listens to only if it may listen to everything.
+// revalidateLogin checks a client that connected before the node knew the cluster's users. The client keeps its login
+// only if those users would have allowed it. It keeps its subscriptions, tracking or MONITOR only if its user is
+// unrestricted. Otherwise it is disconnected.
 func (s *Session) revalidateLogin(users *acl.Users) {
 	if s.User == acl.Node {
 		return
@@ -126,7 +128,7 @@ func (s *Session) revalidateLogin(users *acl.Users) {
 	}
 }
 
-// denied checks a command of a restricted user. It returns the client's error, "" if the command is allowed.
+// checkACL checks a command of a restricted user. It returns the error for the client, or "" if the command is allowed.
 func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 	d := s.User.Check(info, args, &s.w.keys)
 	if d.Reason == acl.Allowed {
@@ -140,7 +142,7 @@ func (s *Session) checkACL(info *command.Info, args [][]byte) reply.Error {
 	return reply.Error("NOPERM this user has no permissions to access one of the " + d.Reason.String() + "s used as arguments")
 }
 
-// ~denied <reason> takes the place of a queued command that its user may not run any more.
+// The internal command ~denied <reason> replaces a queued command that the user is no longer allowed to run.
 var deniedSpec = command.Spec{
 	Name: "~denied", Number: 574, Group: command.GroupTransactions, Arity: 2,
 	Flags: command.Internal | command.Admin, Route: command.RouteLocal,
@@ -157,7 +159,8 @@ var deniedInExec = [...]string{
 	acl.DeniedChannel: "access one of the channels used as arguments",
 }
 
-// checkQueue checks the commands of a transaction again, as the user's rules may have changed since they were queued.
+// checkQueueACL checks the commands of a transaction again, because the user's rules may have changed since they were
+// queued.
 func (s *Session) checkQueueACL(queue []saga.Queued) {
 	for i, q := range queue {
 		if d := s.User.Check(q.Cmd, q.Args, &s.w.keys); d.Reason != acl.Allowed {
@@ -180,7 +183,7 @@ func deniedInScript(client saga.Local, user *acl.User, d acl.Denial) {
 }
 
 func (s *Session) logDenial(d acl.Denial, context, user string) {
-	if !s.poster.closed.Load() { // else this may not be its loop
+	if !s.poster.closed.Load() { // after the connection has closed, this may run off the event loop
 		s.UpdateInfo(0)
 	}
 	g := &s.Server.ACL

@@ -9,9 +9,9 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// This file is the gateway's side of the flow control for pipelines. See peer/burst.go for the protocol.
+// This file implements the gateway's side of pipeline flow control. Package peer describes the protocol.
 
-// tag completes a request with what its node needs to know about the ticket.
+// setFlowControl fills in the allowance and burst of a request from its pending reply.
 func (f *inflight) setFlowControl(r *wire.Request, a *pendingReply) {
 	if r.Limits = a.allowance; f.s.Replies.len() > 1 {
 		r.Burst = wire.Burst{Client: f.s.ID, Number: f.burst}
@@ -25,19 +25,19 @@ func (f *inflight) Deferred(ticket uint64, request []byte) {
 
 // Deferred implements peer.Asker.
 func (d *delegatedCall) Deferred(ticket uint64, request []byte) {
-	d.s.w.coordinating-- // until it is sent again
+	d.s.w.coordinating-- // incremented again when the call is resent
 	d.s.poster.runGuarded(func() { (*inflight)(d).deferRequest(ticket, request, wire.ParseCall) })
 }
 
-// deferRequest queues a request to be sent again when the client has read the replies before it.
+// deferRequest queues a request to be resent once the client has read the preceding replies.
 func (f *inflight) deferRequest(ticket uint64, request []byte, parse func([]byte, *command.Table, *wire.Request) error) {
 	var r wire.Request
 	a := f.s.Replies.find(ticket)
 	if a == nil || parse(append([]byte(nil), request...), f.s.Server.Table, &r) != nil {
-		f.fail(ticket, errNodeUnreachable) // the peer has not returned what it was sent
+		f.fail(ticket, errNodeUnreachable) // the peer did not echo the request intact
 		return
 	}
-	a.deferred, a.deadline = true, time.Time{} // waiting for the client does not count towards routePatience
+	a.deferred, a.deadline = true, time.Time{} // time spent waiting for the client does not count toward routeTimeout
 	if f.retries != nil {
 		f.retries.delay, f.retries.due = 0, time.Time{}
 	}
@@ -45,15 +45,15 @@ func (f *inflight) deferRequest(ticket uint64, request []byte, parse func([]byte
 }
 
 // backlogged reports whether a deferred request must keep waiting. inOrder means that all earlier replies have arrived
-// or are on their way, so that this request's reply will not have to wait for a deferred one.
+// or are in flight, so this request's reply will not have to wait for a deferred one.
 func (r *Replies) backlogged(inOrder bool) bool {
 	unsent := max(int(r.conn.Unsent()), len(r.conn.W.Buf)) + len(r.ready)
 	return unsent >= eventloop.SoftOutputLimit || !inOrder && len(r.stash) >= maxEarlyBytes
 }
 
-// admitSagaReply reports whether the reply to a saga may be buffered, and closes the connection if not. Sagas cannot be
-// deferred once they have begun, so this bounds a pipeline of them: their replies may add up to twice the reply limit,
-// unless the client reads fast enough.
+// admitSagaReply reports whether the reply to a saga may be buffered, and closes the connection if not. A saga cannot
+// be deferred once it has started, so this check is what bounds a pipeline of sagas. Their unread replies may total at
+// most twice the reply limit.
 func (f *inflight) admitSagaReply(size int) bool {
 	before := f.sagaBytes
 	if f.sagaBytes += size; before < eventloop.SoftOutputLimit {

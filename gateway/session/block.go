@@ -10,34 +10,34 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// blocking is the session's side of a blocked command. What may end it (a shard that has an element, the
-// timeout, CLIENT UNBLOCK, the end of the connection, the move of a shard) races to set claimed; the
-// winner answers.
+// blockedCommand is the session's side of a blocked command. Several events can end the wait: a shard receiving an
+// element, the timeout, CLIENT UNBLOCK, the connection closing, or a shard moving. They race to set claimed, and the
+// winner is responsible for the reply.
 type blockedCommand struct {
 	s         *Session
 	block     *saga.Blocked
-	call      *saga.Call // the command, to run it again
-	waitStart int64      // when the client began to wait, Unix milliseconds
-	began     time.Time  // when this part of the wait began: a command that runs again may block again
+	call      *saga.Call // the command, kept so that it can be rerun
+	waitStart int64      // when the client first blocked, in Unix milliseconds
+	began     time.Time  // start of the current wait; a rerun command may block again
 	queues    []waitQueue
-	next      func() // is called after the command has run again
+	next      func() // called after the command has been rerun
 	claimed   atomic.Bool
 	timer     *time.Timer
 }
 
-// stand is a shard with queues that the waiter is in.
+// waitQueue identifies a shard on which the waiter is queued.
 type waitQueue struct {
 	shard int
-	epoch uint64 // of the shard
-	key   []byte // the first of the waiter's keys there
+	epoch uint64 // the shard's epoch when the waiter was queued
+	key   []byte // the first of the waiter's keys on that shard
 }
 
-// await makes the connection wait for a waiter that is in the queues of its keys. from is when the client
-// began to wait, in Unix milliseconds. It runs on the session's loop while the saga still has the
-// keys locked, so that nobody can serve the waiter yet.
+// block suspends the connection for a waiter that has been queued on its keys. waitStart is when the client first
+// blocked, in Unix milliseconds. block runs on the session's event loop while the saga still holds the key locks, so
+// the waiter cannot be served yet.
 func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 	env := s.Server.Env
-	d := env.Topology.Load() // no shard leaves its node while a saga holds a key of it
+	d := env.Topology.Load() // a shard cannot move while a saga holds one of its keys
 	b := &blockedCommand{s: s, block: block, waitStart: waitStart, queues: waitQueuesOf(env, d, block.Keys)}
 	w := block.Waiter
 	w.Claim = func() bool { return b.claimed.CompareAndSwap(false, true) }
@@ -48,7 +48,8 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 		handoff := uint64(0)
 		begin := s.Server.Sagas.Handoff(w.Saga, b.call, func() {
 			othersBlocked := s.Server.Stats.Blocked.Load() > 1
-			if b.rerunDone(); block.Resume && othersBlocked { // a move may wake one of them, as its destination's shard commits it
+			// A list move may wake another client when the destination shard commits.
+			if b.rerunDone(); block.Resume && othersBlocked {
 				afterQueued(env.Shards[env.ShardOf(b.call.Args[2])], func() { s.Server.admission.handoffs.end(handoff) })
 			} else {
 				s.Server.admission.handoffs.end(handoff)
@@ -66,18 +67,18 @@ func (s *Session) block(waitStart int64, call *saga.Call, block *saga.Blocked) {
 		return
 	}
 	b.start()
-	if b.movedQueue(env.Topology.Load()) != nil { // Relocated may have come too early to see it
+	if b.movedQueue(env.Topology.Load()) != nil { // TopologyChanged may have run before this command was visible
 		rerunBlocked([]*blockedCommand{b})
 	}
 }
 
-// remote tells whether one of the keys is on another node. Then the shard that has an element first asks
-// this node, which runs the call again as the waiter's saga.
+// hasRemoteKey reports whether one of the keys is on another node. In that case, the first shard to receive an element
+// notifies this node, which reruns the call as the waiter's saga.
 func (b *blockedCommand) hasRemoteKey(d *topology.Topology) bool {
 	return slices.ContainsFunc(b.queues, func(at waitQueue) bool { return !d.IsLocal(at.shard) })
 }
 
-// keep prepares the call to run again as a saga of its own. If it blocks again, the client's wait goes on.
+// prepareRerun prepares the call to be rerun as a separate saga. If it blocks again, the client keeps waiting.
 func (b *blockedCommand) prepareRerun(call *saga.Call) {
 	owned := call.Clone()
 	if b.block.Args != nil {
@@ -91,9 +92,9 @@ func (b *blockedCommand) prepareRerun(call *saga.Call) {
 	b.call = owned
 }
 
-// ran is called when the command has run again, from any goroutine.
+// rerunDone is called, on any goroutine, after the command has been rerun.
 func (b *blockedCommand) rerunDone() {
-	if len(b.call.Out.Buf) > 0 { // else it has blocked again
+	if len(b.call.Out.Buf) > 0 { // an empty reply means that it has blocked again
 		b.reply(b.call.Out.Buf)
 	}
 	if b.next != nil {
@@ -101,7 +102,7 @@ func (b *blockedCommand) rerunDone() {
 	}
 }
 
-// begin pauses the connection and starts the timeout.
+// start pauses the connection and starts the timeout.
 func (b *blockedCommand) start() {
 	s := b.s
 	s.blocked, b.began = b, time.Now()
@@ -119,7 +120,8 @@ func (b *blockedCommand) start() {
 	s.UpdateInfo(0)
 }
 
-// answer ends the wait with a reply. The caller has claimed it. It may be called from any goroutine.
+// reply ends the wait with the given reply. The caller must have claimed the waiter. It may be called from any
+// goroutine.
 func (b *blockedCommand) reply(out []byte) {
 	b.s.poster.postIfOpen(func() {
 		b.cleanUp()
@@ -131,7 +133,7 @@ func (b *blockedCommand) reply(out []byte) {
 	})
 }
 
-// end ends the wait of a connection that has closed.
+// cancel ends the wait because the connection has closed.
 func (b *blockedCommand) cancel() {
 	b.block.Waiter.Claim()
 	b.cleanUp()
@@ -152,14 +154,14 @@ func (b *blockedCommand) cleanUp() {
 	b.removeWaiter()
 }
 
-// withdraw removes the waiter from the queues of its keys.
+// removeWaiter removes the waiter from the queues of its keys.
 func (b *blockedCommand) removeWaiter() {
 	b.s.Server.Sagas.RemoveWaiter(b.block.Waiter, b.block.DB, b.block.Keys)
 }
 
 const errUnblocked reply.Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
-// Unblock ends a blocked command with the reply of its timeout, or with an error. It is false if the
+// Unblock ends the client's blocked command, either as if it had timed out or with an error. It returns false if the
 // client is not blocked. It may be called from any goroutine.
 func (s *Session) Unblock(withError bool) bool {
 	s.shared.mu.Lock()

@@ -9,11 +9,11 @@ import (
 	"github.com/troupedb/troupe/coordinator/saga"
 )
 
-// A shard that moves, or whose node is lost, forgets the clients that are blocked on its keys. Their gateways learn
-// of it from the directory and run the blocked commands again: they are served, or wait, at the shard's new node, or
-// fail as a node is down. If a copy is to take over from that node, they wait for it.
+// When a shard moves or its node fails, it loses the clients that are blocked on its keys. Their gateways detect this
+// from the topology and rerun the blocked commands. Each command is then served or blocks again on the shard's new
+// primary, or fails because the node is down. If a replica is about to be promoted, the commands wait for the failover.
 
-// standsOf returns the queues of keys by shard.
+// waitQueuesOf returns one waitQueue for each shard that holds some of the keys.
 func waitQueuesOf(env *saga.Env, d *topology.Topology, keys [][]byte) (queues []waitQueue) {
 	for _, key := range keys {
 		shard := env.ShardOf(key)
@@ -24,7 +24,8 @@ func waitQueuesOf(env *saga.Env, d *topology.Topology, keys [][]byte) (queues []
 	return queues
 }
 
-// moved returns the first queue whose shard has moved or whose node is down, nil if there is none.
+// movedQueue returns the first queue whose shard has moved, or whose node is down with no replica to promote. It
+// returns nil if there is none.
 func (b *blockedCommand) movedQueue(d *topology.Topology) *waitQueue {
 	for i := range b.queues {
 		at := &b.queues[i]
@@ -36,8 +37,8 @@ func (b *blockedCommand) movedQueue(d *topology.Topology) *waitQueue {
 	return nil
 }
 
-// rerun runs blocked commands again, apart from those that were claimed meanwhile. Each starts when the one before it
-// has blocked again or ended, so that they keep their order in the queues of their keys.
+// rerunBlocked reruns blocked commands, skipping those that have been claimed in the meantime. Each starts only after
+// the previous one has finished or blocked again, which preserves their order in the wait queues.
 func rerunBlocked(waits []*blockedCommand) {
 	for len(waits) > 0 && !waits[0].block.Waiter.Claim() {
 		waits = waits[1:]
@@ -48,7 +49,7 @@ func rerunBlocked(waits []*blockedCommand) {
 	b := waits[0]
 	b.s.poster.postAlways(func() {
 		b.next = func() { rerunBlocked(waits[1:]) }
-		if b.s.blocked != b { // its connection has ended
+		if b.s.blocked != b { // the connection has closed
 			b.next()
 			return
 		}
@@ -58,9 +59,9 @@ func rerunBlocked(waits []*blockedCommand) {
 	})
 }
 
-// Relocated makes the blocked clients follow a directory, which differs from the one
-// before. It is to be called once d is the newest, and costs nothing to speak of
-// unless shards have moved or nodes gone down, and clients are blocked.
+// TopologyChanged updates the server after the topology has changed from before to d, and requeues the affected blocked
+// clients. Call it once d has been published. It is cheap unless clients are blocked and a shard has moved or a node
+// has gone down.
 func (srv *Server) TopologyChanged(before, d *topology.Topology) {
 	srv.admission.minInSync.Store(int32(d.FaultTolerance()))
 	if srv.Stats.Blocked.Load() > 0 && placementChanged(before, d) {
@@ -68,8 +69,7 @@ func (srv *Server) TopologyChanged(before, d *topology.Topology) {
 	}
 }
 
-// waitAnew runs the commands again of the blocked clients for which lost returns a queue, in
-// the order in which they stood there.
+// requeueBlocked reruns the blocked commands for which lost returns a queue, preserving their order within each queue.
 func requeueBlocked(clients []*blockedCommand, lost func(*blockedCommand) *waitQueue) {
 	type queue struct {
 		db  int
@@ -87,7 +87,7 @@ func requeueBlocked(clients []*blockedCommand, lost func(*blockedCommand) *waitQ
 	}
 }
 
-// blocked returns the blocked commands, in the order in which they have blocked.
+// blockedCommands returns the blocked commands in the order in which they blocked.
 func (srv *Server) blockedCommands() (waits []*blockedCommand) {
 	srv.mu.Lock()
 	for _, s := range srv.clients {
@@ -102,8 +102,8 @@ func (srv *Server) blockedCommands() (waits []*blockedCommand) {
 	return waits
 }
 
-// displaced tells whether a shard has another place in d than before, or a member has
-// gone down, or is down and has lost a copy.
+// placementChanged reports whether, between the two topologies, a shard has been reassigned, a member has gone down, or
+// the in-sync set of a member that is down has changed.
 func placementChanged(before, d *topology.Topology) bool {
 	if len(before.Assignments) != len(d.Assignments) {
 		return true

@@ -11,12 +11,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// While a script runs for longer than busy-reply-threshold, on any node, all nodes refuse most commands, as one Redis
-// does: whoever waits for its keys would not hear anything until SCRIPT KILL.
+// While a script on any node has run for longer than busy-reply-threshold, all nodes reject most commands, as a single
+// Redis server would. Otherwise, clients waiting for the script's keys would get no reply until SCRIPT KILL.
 
 const busyName = "~busy"
 
-// ~busy <node> <kind> tells which saga.ScriptKind of slow scripts a node runs.
+// The internal command ~busy <node> <kind> announces the saga.ScriptKind of the slow scripts that a node is running.
 var busySpec = command.Spec{
 	Name: busyName, Number: 411, Group: command.GroupScripting, Arity: 3,
 	Flags: command.Internal, Route: command.RouteLocal,

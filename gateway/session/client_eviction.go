@@ -6,18 +6,18 @@ import (
 	"sync"
 )
 
-// clientMemory keeps what all clients of the node take within maxmemory-clients.
+// clientEviction serializes the evictions that enforce maxmemory-clients.
 type clientEviction struct {
-	mu sync.Mutex // held while all clients are weighed
+	mu sync.Mutex // held while all clients are measured and evicted
 }
 
-// entryBytes is about what a subscription, a watched key or a followed prefix takes in addition to its name.
+// entryBytes is the approximate overhead of a subscription, watched key or tracked prefix, excluding its name.
 const entryBytes = 96
 
-// queuedArgBytes is about what an argument in a MULTI queue takes in addition to its length.
+// queuedArgBytes is the approximate overhead of an argument in a MULTI queue, excluding its contents.
 const queuedArgBytes = 32
 
-// Bytes returns about how much memory the node has in use for the client.
+// Bytes returns the approximate amount of memory that the node uses for the client.
 func (i *ClientInfo) Bytes() int64 {
 	entries, names := i.Subs+i.Watches, i.SubBytes+i.WatchBytes
 	if i.Tracking != nil {
@@ -30,8 +30,8 @@ func (i *ClientInfo) Bytes() int64 {
 	return int64(i.Unread + i.Unsent + queue + i.ArgBytes + i.LargeArgSize + entries*entryBytes + names)
 }
 
-// limitedBytes returns the bytes that count toward maxmemory-clients if the client has this much unsent output. Links to
-// Redis servers do not count, because they have limits of their own.
+// limitedBytes returns the bytes that count toward maxmemory-clients, given the size of the client's unsent output.
+// Replication links to Redis servers do not count, because they have their own limits.
 func (i *ClientInfo) limitedBytes(unsent int) int64 {
 	if !i.Link.Is(RoleClient) {
 		return 0
@@ -39,9 +39,10 @@ func (i *ClientInfo) limitedBytes(unsent int) int64 {
 	return i.Bytes() + int64(unsent-i.Unsent)
 }
 
-// weigh counts the session's memory at the end of its turn, and evicts clients if together they use too much.
+// accountMemory updates the session's memory usage at the end of an iteration, and evicts clients if their total
+// exceeds the limit.
 func (s *Session) accountMemory() {
-	i := &s.shared.info // Only this goroutine changes it.
+	i := &s.shared.info // No lock is needed, because only this goroutine modifies it.
 	n, announced := i.limitedBytes(max(int(s.Conn.Unsent()), len(s.Conn.W.Buf))), int64(i.LargeArgSize)
 	if !s.setMemoryUsage(n-announced) && announced == 0 {
 		return
@@ -51,12 +52,12 @@ func (s *Session) accountMemory() {
 	}
 }
 
-// EvictClients closes the connections of those who take most, as long as all clients together have more than
-// maxmemory-clients, but none that have said CLIENT NO-EVICT ON. It may be called from any goroutine.
+// EvictClients disconnects the clients that use the most memory until the total is within maxmemory-clients. It skips
+// clients that have set CLIENT NO-EVICT ON. It may be called from any goroutine.
 func (srv *Server) EvictClients() { srv.evictClients(nil, 0) }
 
-// evictClients is EvictClients where one session has just been weighed. Its size is then weight, which includes the
-// output of its current turn. weighed may be nil.
+// evictClients implements EvictClients. If current is not nil, it is a session that has just been measured, and
+// currentBytes is its size including the output of the current iteration.
 func (srv *Server) evictClients(current *Session, currentBytes int64) {
 	limit, m := srv.Env.Config.Load().MaxClients, &srv.admission.eviction
 	if limit == 0 {

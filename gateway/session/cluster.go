@@ -12,131 +12,134 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Cluster is what commands need of the cluster beyond the directory. Methods that take a context wait
-// for the catalog: they are called on goroutines of their own, also at the same time, and their errors
-// are texts for people. A node that is not in a cluster has a nil Cluster.
+// Cluster provides the cluster operations that commands need in addition to the topology. Methods that take a context
+// wait for the catalog. They are called off the event loops, possibly concurrently, and their error messages are shown
+// to users. Server.Cluster is nil on an isolated node.
 type Cluster interface {
 	Recoverer
-	// Rebalance begins the moves that spread the shards evenly, and returns how
-	// many there are.
+	// Rebalance starts the moves that spread the shards evenly, and returns the number of moves.
 	Rebalance(ctx context.Context) (moves int, err error)
-	// Drain tells a member to hand its shards over. It returns once the catalog
-	// has it; Status shows how far that has come.
+	// Drain starts moving all shards off a member. It returns once the catalog has committed the request. Use Status to
+	// follow its progress.
 	Drain(ctx context.Context, node topology.MemberNumber) error
-	// Forget removes a member that is down. What it had in memory is given up.
+	// Remove removes a member that is down. Any data that existed only in that member's memory is lost.
 	Remove(ctx context.Context, node topology.MemberNumber) error
-	// Move begins to move a shard.
+	// Move starts moving a shard to another node.
 	Move(ctx context.Context, shard int, to topology.MemberNumber) error
-	// Links returns the streams between this node and its peers. It does not wait.
+	// Links returns the connections between this node and its peers. It does not block.
 	Links() []PeerLink
 }
 
-// Copying is what a Cluster implements whose shards have copies.
+// ReplicaSource is implemented by a Cluster that replicates its shards.
 type ReplicaSource interface {
 	ReplicationStats() ReplicationStats
-	// Peek calls f with this node's copy of another node's shard, and returns what that does. It never waits, and returns false if
-	// there is no copy that is up to date. f must not change it.
+	// ViewReplica calls f with this node's replica of another node's shard, and returns f's result. It never blocks,
+	// and returns false if there is no up-to-date replica. f must not modify the keyspace.
 	ViewReplica(shard int, f func(*keyspace.Keyspace) bool) bool
 }
 
-// Flushing is what a Cluster implements that can tell when changes are on disks.
+// FlusherSource is implemented by a Cluster that can report when changes are durable on disk.
 type FlusherSource interface{ Flusher() *recovery.Flusher }
 
-// CopyStats counts how copies came to what they have.
+// ReplicationStats counts a node's replication activity.
 type ReplicationStats struct {
-	// Sent and Unsent are keys of the copies that are being made for partners.
+	// Sent and Unsent are the numbers of keys sent and remaining in the full syncs that are in progress.
 	Sent, Unsent int64
 
-	FullSyncs      uint64 // shards of this node that were copied to a partner
-	Adopted        uint64 // copies that began with what this node had when it was their owner
-	Resumed        uint64 // links that have gone on from where a partner was
-	ResumeFailures uint64 // links that could not, as the log was not there any more
-	ReplicaReads   uint64 // commands that were answered from a copy
-	// Marked: there is a moment to which all nodes go back after a loss of power.
+	FullSyncs      uint64 // shards of this node that were sent to a replica by full sync
+	Adopted        uint64 // replicas that started from the data this node held as their previous primary
+	Resumed        uint64 // replication links that resumed from the replica's position
+	ResumeFailures uint64 // links that could not resume because the backlog had been trimmed
+	ReplicaReads   uint64 // commands served from a replica
+	// HasRecoveryPoint is true if there is a recovery point to which all nodes return after a power loss.
 	HasRecoveryPoint bool
 }
 
-// Recoverer is the part of a Cluster that there is also before the node is a member again.
+// Recoverer is the subset of Cluster that is also available while a restarted node is waiting to rejoin.
 type Recoverer interface {
-	// Status returns what is known of all members, shards and moves.
+	// Status returns the known state of all members, shards and moves.
 	Status(ctx context.Context) (*ClusterStatus, error)
-	// Recover makes the cluster go on without the members that are missing, where most
-	// of the catalog's voters are among them. What only they had is given up.
+	// Recover lets the cluster continue without its missing members when they include a majority of the catalog's
+	// voters. Data that only those members held is lost.
 	Recover(ctx context.Context) error
 }
 
-// Refusals is what a Cluster implements that counts what its ports have refused. Server.Streams counts
-// for the streams' port.
+// RejectionCounter is implemented by a Cluster that counts the traffic rejected on its ports. Rejections on the peer
+// port are counted by Server.PeerNet.
 type RejectionCounter interface{ RejectionStats() cluster.RejectionStats }
 
 // CatalogLog is implemented by a Cluster whose catalog has a Raft log.
 type CatalogLog interface {
-	// CatalogLog returns the index of the last applied entry, and the bytes of the applied entries still in the log.
+	// CatalogLog returns the index of the last applied entry, and the size in bytes of the applied entries that are
+	// still in the log.
 	CatalogLog() (index, bytes uint64)
 }
 
-// Settings is what a Cluster with settings for all nodes implements.
+// ClusterSettings is implemented by a Cluster that stores cluster-wide settings.
 type ClusterSettings interface {
-	// SetSettings sets values of CONFIG, given as pairs of name and value and known to
-	// be good, for the whole cluster, all or none. When it returns, the catalog has
-	// them; each node adopts them soon (Config.Adopt).
+	// SetSettings atomically sets CONFIG values for the whole cluster. The arguments are pairs of name and value that
+	// have already been validated. When it returns, the catalog has committed them, and each node applies them shortly
+	// afterwards through Config.Adopt.
 	SetSettings(ctx context.Context, pairs ...string) error
 }
 
-// SettingsSwapper changes settings by compare-and-swap. A Cluster with a catalog does so for all nodes, a Config for its own.
+// SettingsSwapper changes settings by compare-and-swap. A Cluster with a catalog does so for all nodes, and a Config
+// for its own node.
 type SettingsSwapper interface {
-	// SwapSettings sets the settings after if those before hold, both pairs of name and value.
+	// SwapSettings applies the settings in after if the current values match before. Both are lists of name and value
+	// pairs.
 	SwapSettings(ctx context.Context, before, after []string) (swapped bool, err error)
 }
 
-// Library is what a Cluster that stores scripts implements: they survive the nodes that know them.
+// ScriptStore is implemented by a Cluster that stores scripts, so that they outlive the nodes that have cached them.
 type ScriptStore interface {
-	// LoadScript keeps a script.
+	// LoadScript stores a script.
 	LoadScript(ctx context.Context, body []byte) error
-	// FlushScripts forgets all, and returns the catalog's epoch since which that is so.
-	// Each node empties its cache (Env.Scripts.Flush) when it comes to know of it.
+	// FlushScripts removes all scripts and returns the catalog epoch at which they were removed. Each node empties its
+	// cache (Env.Scripts.Flush) when it reaches that epoch.
 	FlushScripts(ctx context.Context) (epoch uint64, err error)
-	// Script returns the text of a script by its SHA1 in lower case. It does not wait.
+	// Script returns the body of the script with the given lower-case SHA1. It does not block.
 	Script(sha string) (body string, ok bool)
 }
 
-// Functions is what a Cluster implements that keeps libraries of functions.
+// FunctionStore is implemented by a Cluster that stores function libraries.
 type FunctionStore interface {
-	// SwapFunctions makes next the version of the cluster's libraries that follows was. It is false if another one
-	// has followed already. Each node gets them soon (Env.Scripts.SetFunctions), and before its lease is renewed.
+	// SwapFunctions replaces the cluster's libraries with next, provided that they are still at the version given as
+	// the second argument. It returns false if another change committed first. Each node installs the new libraries
+	// (Env.Scripts.SetFunctions) shortly afterwards, and always before its lease is renewed.
 	SwapFunctions(ctx context.Context, was, next *script.Functions) (swapped bool, err error)
 }
 
-// Unknown stands for a number in a ClusterStatus that nobody could tell.
+// Unknown is the value of a number in a ClusterStatus that no node could report.
 const Unknown = -1
 
-// ClusterStatus is what `troupe cluster status` shows. Its JSON is for programs,
-// so names stay. Times are Unix milliseconds, 0: never.
+// ClusterStatus is the data behind `troupe cluster status`. Its JSON encoding is read by programs, so the field names
+// must remain stable. Times are in Unix milliseconds, and 0 means never.
 type ClusterStatus struct {
 	ID     string                  `json:"id"`
 	Name   string                  `json:"name"`
 	Epoch  uint64                  `json:"epoch"`
-	Self   topology.MemberNumber   `json:"self"`   // who answers
-	Leader topology.MemberNumber   `json:"leader"` // of the catalog, 0: not known
+	Self   topology.MemberNumber   `json:"self"`   // the responding node
+	Leader topology.MemberNumber   `json:"leader"` // the catalog's leader, or 0 if unknown
 	Voters []topology.MemberNumber `json:"voters"`
-	// Quorum: who answers is in touch with most voters. Without, it serves no keys, and
-	// does not know how the others are.
+	// Quorum is true if the responding node can reach a majority of the voters. Without quorum it serves no keys, and
+	// its view of the other nodes is unreliable.
 	Quorum bool `json:"quorum"`
-	// Missing is what Recover would give up, nil: who answers has a quorum.
+	// Missing describes what Recover would discard. It is nil if the responding node has quorum.
 	Missing *MissingStatus `json:"missing,omitempty"`
 	Nodes   []NodeStatus   `json:"nodes"`
 	Shards  []ShardStatus  `json:"shards"`
 	Moves   []MoveStatus   `json:"moves"`
-	Planned []PlannedMove  `json:"planned"` // what a rebalance would move beyond Moves
-	Links   []PeerLink     `json:"links"`   // of the node that answers
+	Planned []PlannedMove  `json:"planned"` // moves that a rebalance would add to Moves
+	Links   []PeerLink     `json:"links"`   // the responding node's peer connections
 	// JoinCommand is the command line that adds a node to the cluster. It is empty if the node is isolated.
 	JoinCommand string `json:"join_command"`
-	// Losses are the losses of data that no operator has acknowledged, oldest first.
+	// Losses lists the data losses that no operator has acknowledged, oldest first.
 	Losses []LossStatus `json:"losses"`
 	ReplicationStatus
 }
 
-// LossStatus is a directory.Loss.
+// LossStatus is the JSON form of a topology.Loss.
 type LossStatus struct {
 	ID     uint64 `json:"id"`
 	Kind   string `json:"kind"`
@@ -146,115 +149,119 @@ type LossStatus struct {
 	Keys   int64  `json:"keys"`
 }
 
-// LossStatusOf converts a loss.
+// LossStatusOf converts a loss to its JSON form.
 func LossStatusOf(l topology.Loss) LossStatus {
 	return LossStatus{ID: l.ID, Kind: l.Kind.String(), At: l.At, Node: l.Node, Shards: l.Shards, Keys: l.Keys}
 }
 
-// Joinable is a Cluster that knows ClusterStatus.JoinCommand.
+// Joinable is implemented by a Cluster that can provide ClusterStatus.JoinCommand.
 type Joinable interface{ JoinCommand() string }
 
-// LossAcknowledger is a Cluster that records losses of data.
+// LossAcknowledger is implemented by a Cluster that records data losses.
 type LossAcknowledger interface {
-	// AcknowledgeLoss ends the reporting of all losses up to and including an ID.
+	// AcknowledgeLoss acknowledges all losses up to and including the given ID, so that they are no longer reported.
 	AcknowledgeLoss(ctx context.Context, through uint64) error
 }
 
-// CopiesStatus is what a cluster has of copies.
+// ReplicationStatus describes the cluster's replication.
 type ReplicationStatus struct {
-	ReplicationFactor int              `json:"copies"`    // how many nodes are to have each shard, its owner included
-	Failovers         []FailoverStatus `json:"takeovers"` // the last ones, the latest last
+	ReplicationFactor int              `json:"copies"`    // target number of nodes per shard, including the primary
+	Failovers         []FailoverStatus `json:"takeovers"` // recent failovers, oldest first
 }
 
-// TakeoverStatus tells that a node has taken over what another one had.
+// FailoverStatus describes a failover from one node to another.
 type FailoverStatus struct {
 	From               topology.MemberNumber `json:"from"`
 	To                 topology.MemberNumber `json:"to"`
 	At                 int64                 `json:"at"`
-	UnresponsiveMillis int64                 `json:"silent"` // for how many milliseconds From had not been heard; 0: not known
+	UnresponsiveMillis int64                 `json:"silent"` // how long From had been unresponsive, or 0 if unknown
 	Shards             int                   `json:"shards"`
 }
 
-// MissingStatus is what nodes had that are not there.
+// MissingStatus describes the missing nodes and the data that they held.
 type MissingStatus struct {
-	Nodes  []string `json:"nodes"` // by name
+	Nodes  []string `json:"nodes"` // node names
 	Shards int      `json:"shards"`
-	Keys   int64    `json:"keys"` // Unknown: nobody told of all
+	Keys   int64    `json:"keys"` // Unknown if any node's count is unknown
 }
 
-// NodeStatus is one member.
+// NodeStatus describes one member.
 type NodeStatus struct {
 	Number          topology.MemberNumber `json:"number"`
 	ID              string                `json:"id"`
 	Name            string                `json:"name"`
 	Zone            string                `json:"zone"`
-	State           string                `json:"state"` // up, leaving, down; unreachable: it does not answer, which the catalog has not judged
+	State           string                `json:"state"` // "up", "leaving", "down" or Unreachable
 	Since           int64                 `json:"since"`
 	Host            string                `json:"host"`
 	ClientPort      int                   `json:"client_port"`
 	ClusterModePort int                   `json:"cluster_mode_port"` // of the Redis Cluster; 0: it has none
-	ConsolePort     int                   `json:"console_port"`      // 0 if it has no console.
+	ConsolePort     int                   `json:"console_port"`      // 0 if the node has no console
 	GossipPort      int                   `json:"gossip_port"`
 	ActorPort       int                   `json:"actor_port"`
 	PeerPort        int                   `json:"peer_port"`
 	Incarnation     uint64                `json:"incarnation"`
-	LastHeartbeat   int64                 `json:"heard"` // when its last heartbeat was
-	// Stall says which of its event loops or shards is blocked. It is empty while the node makes progress.
+	LastHeartbeat   int64                 `json:"heard"` // time of its last heartbeat
+	// Stall names the event loop or shard that is blocked. It is empty while the node is making progress.
 	Stall string `json:"stall,omitempty"`
 	NodeData
 }
 
-// Holding is what a member has.
+// NodeData describes the data that a member holds and where it is replicated.
 type NodeData struct {
 	Shards int   `json:"shards"`
-	Keys   int64 `json:"keys"`    // Unknown: nobody told
-	OnDisk bool  `json:"on_disk"` // it comes back with them
-	// Witness: it votes, and never has any.
+	Keys   int64 `json:"keys"`    // may be Unknown
+	OnDisk bool  `json:"on_disk"` // the data is persisted and survives a restart
+	// Witness is true if the member only votes and never holds data.
 	Witness bool `json:"witness"`
-	// Rests: it was told to end and is to come back, so nobody gets copies in its place.
+	// Restarting is true during a graceful restart. The node is expected back, so its replicas are not re-created
+	// elsewhere.
 	Restarting bool `json:"rests"`
-	// CopiedBy are the nodes that have a copy of all of it, and FilledAt those that are being given one.
+	// InSync lists the nodes that hold a replica of all of this node's shards. Syncing lists those that are receiving a
+	// full sync.
 	InSync  []topology.MemberNumber `json:"copied_by"`
 	Syncing []topology.MemberNumber `json:"filled_at"`
-	// FilledUntil is about when those will have all, 0: that is not known.
+	// SyncETA is the estimated completion time of those full syncs, or 0 if unknown.
 	SyncETA int64 `json:"filled_until"`
-	// StoredAt is the node whose disk has a copy of all of it, which takes over if this one is forgotten; 0: none.
+	// StoredAt is the node that has an on-disk replica of all of this node's shards, and that is promoted if this node
+	// is removed. It is 0 if there is none.
 	StoredAt topology.MemberNumber `json:"stored_at"`
-	// StaleAt is the node whose stale replica is promoted if this node's data is given up, or 0 if there is none.
+	// StaleAt is the node whose stale replica is promoted if this node's data is discarded, or 0 if there is none.
 	StaleAt topology.MemberNumber `json:"stale_at"`
 }
 
-// ShardStatus is one shard.
+// ShardStatus describes one shard.
 type ShardStatus struct {
 	Shard           int                   `json:"shard"`
 	FirstSlot       int                   `json:"first_slot"`
 	LastSlot        int                   `json:"last_slot"`
-	Primary         topology.MemberNumber `json:"owner"` // 0: nobody
+	Primary         topology.MemberNumber `json:"owner"` // 0 if the shard is unassigned
 	Epoch           uint64                `json:"epoch"`
-	Up              bool                  `json:"up"`        // it is served
-	Keys            int64                 `json:"keys"`      // of all databases; Unknown: nobody told
-	LostAt          int64                 `json:"lost_at"`   // when it lost its data last
-	LostKeys        int64                 `json:"lost_keys"` // about how many keys that were
-	To              topology.MemberNumber `json:"to"`        // where it is moving, 0: nowhere
-	UnderReplicated bool                  `json:"bare"`      // copies of its owner's data lack it still
+	Up              bool                  `json:"up"`        // the shard is being served
+	Keys            int64                 `json:"keys"`      // total over all databases; may be Unknown
+	LostAt          int64                 `json:"lost_at"`   // time of the shard's most recent data loss
+	LostKeys        int64                 `json:"lost_keys"` // approximate number of keys lost then
+	To              topology.MemberNumber `json:"to"`        // destination of the current move, or 0
+	UnderReplicated bool                  `json:"bare"`      // the primary's replicas do not hold this shard yet
 }
 
-// MoveStatus is the progress of a move. Its totals grow while clients write.
+// MoveStatus describes the progress of a shard move. Its totals grow while clients write to the shard.
 type MoveStatus struct {
-	ID        uint64                `json:"id"`
-	Shard     int                   `json:"shard"`
-	From      topology.MemberNumber `json:"from"`
-	To        topology.MemberNumber `json:"to"`
-	Reason    string                `json:"why"` // evacuate, even, load (data) or busy (commands); "": somebody has asked for it
-	Phase     string                `json:"phase"`
-	Started   int64                 `json:"started"`
-	Bytes     int64                 `json:"bytes"`      // sent
-	KeysSent  int64                 `json:"keys_sent"`  // sent
-	KeysLeft  int64                 `json:"keys_left"`  // to send; Unknown: nobody told
-	BytesLeft int64                 `json:"bytes_left"` // to send; Unknown: nobody told
+	ID    uint64                `json:"id"`
+	Shard int                   `json:"shard"`
+	From  topology.MemberNumber `json:"from"`
+	To    topology.MemberNumber `json:"to"`
+	// "evacuate", "even", "load" (data), "busy" (commands), or "" for a manual move.
+	Reason    string `json:"why"`
+	Phase     string `json:"phase"`
+	Started   int64  `json:"started"`
+	Bytes     int64  `json:"bytes"`      // bytes sent so far
+	KeysSent  int64  `json:"keys_sent"`  // keys sent so far
+	KeysLeft  int64  `json:"keys_left"`  // may be Unknown
+	BytesLeft int64  `json:"bytes_left"` // may be Unknown
 }
 
-// PlannedMove is a move that has not begun.
+// PlannedMove is a move that has not started.
 type PlannedMove struct {
 	Shard  int                   `json:"shard"`
 	From   topology.MemberNumber `json:"from"`
@@ -262,7 +269,7 @@ type PlannedMove struct {
 	Reason string                `json:"why"` // as in MoveStatus
 }
 
-// WhyMoved returns the reason of a shard's last move, as MoveStatus has it.
+// MoveReason returns the reason for a shard's latest move, in the format of MoveStatus.Reason.
 func MoveReason(a *topology.Assignment) string {
 	if a.MoveReason == 0 {
 		return ""
@@ -270,19 +277,19 @@ func MoveReason(a *topology.Assignment) string {
 	return placement.Reason(a.MoveReason).String()
 }
 
-// Link is one stream between this node and a peer.
+// PeerLink describes one connection between this node and a peer.
 type PeerLink struct {
 	Peer         topology.MemberNumber `json:"peer"`
-	Inbound      bool                  `json:"inbound"` // the peer has opened it
+	Inbound      bool                  `json:"inbound"` // the peer opened the connection
 	Up           bool                  `json:"up"`
 	Since        int64                 `json:"since"`
-	LastReceived int64                 `json:"heard"` // when something came last
-	// Bytes that wait to be sent, and what is allocated for them.
+	LastReceived int64                 `json:"heard"` // when data was last received
+	// Unsent is the number of bytes waiting to be sent, and Allocated is the size of the buffers that hold them.
 	Unsent    int `json:"unsent"`
 	Allocated int `json:"allocated"`
 }
 
-// StatusOf returns as much of a status as the directory tells.
+// StatusOf returns a ClusterStatus with the fields that can be derived from the topology alone.
 func StatusOf(d *topology.Topology) *ClusterStatus {
 	st := &ClusterStatus{
 		ID: d.ClusterID, Name: d.ClusterName, Epoch: d.Epoch, Self: d.Self, Leader: d.Leader, Quorum: true,
@@ -335,7 +342,7 @@ func StatusOf(d *topology.Topology) *ClusterStatus {
 	return st
 }
 
-// copiesOf returns the members that have a copy of what m has, and those that are being given one.
+// replicasOf returns the in-sync replicas of m, and the members that are receiving a full sync from m.
 func replicasOf(d *topology.Topology, m *topology.Member) (inSync, syncing []topology.MemberNumber) {
 	inSync, syncing = []topology.MemberNumber{}, []topology.MemberNumber{}
 	for _, c := range d.InSyncReplicas(m.Number) {
@@ -352,8 +359,8 @@ func replicasOf(d *topology.Topology, m *topology.Member) (inSync, syncing []top
 	return inSync, syncing
 }
 
-// fills tells whether m has something to give to a partner. One that rests gets nothing, and a shard that is lent is copied
-// to its lender only.
+// needsFullSync reports whether m has shards that the replica still lacks. A replica in a graceful restart receives
+// nothing, and a shard that has a preferred primary is synced only to that node.
 func needsFullSync(d *topology.Topology, m, replica *topology.Member) bool {
 	missing := func(a topology.Assignment) bool {
 		return a.Primary == m.Number && !a.ReplicatedOn(replica.IncarnationID) && (a.PreferredPrimary == 0 || a.PreferredPrimary == replica.Number)
@@ -361,12 +368,12 @@ func needsFullSync(d *topology.Topology, m, replica *topology.Member) bool {
 	return !replica.Restarting && (!m.HasInSyncReplica(replica) || slices.ContainsFunc(d.Assignments, missing))
 }
 
-// Unreachable is the state of a node that does not answer, and that the catalog has not
-// said to be down: it may need this node's vote, or another moment.
+// Unreachable is the state of a node that does not respond but that the catalog has not marked as down, either because
+// the catalog needs that node's vote or because the failure is too recent.
 const Unreachable = "unreachable"
 
-// Judge puts what this node sees into the status: whether it has a quorum, and who does
-// not answer it.
+// ApplyLocalView updates the status with this node's own observations: whether it has quorum, and which nodes do not
+// respond to it.
 func (st *ClusterStatus) ApplyLocalView(quorum bool, unresponsive func(topology.MemberNumber) bool) {
 	st.Quorum = quorum
 	for i := range st.Nodes {
@@ -382,13 +389,13 @@ func (st *ClusterStatus) ApplyLocalView(quorum bool, unresponsive func(topology.
 	}
 }
 
-// Emptied tells whether a node that is drained can end, however that happens: it has no
-// shards, and no vote that the others would miss.
+// Drained reports whether a draining node can be stopped by any means without affecting the cluster. That is the case
+// once it holds no shards and is not a voter.
 func (st *ClusterStatus) Drained(n *NodeStatus) bool {
 	return n.Shards == 0 && !slices.Contains(st.Voters, n.Number)
 }
 
-// Node returns the member with this number, nil if there is none.
+// Node returns the member with this number, or nil if there is none.
 func (st *ClusterStatus) Node(n topology.MemberNumber) *NodeStatus {
 	for i := range st.Nodes {
 		if st.Nodes[i].Number == n {

@@ -13,24 +13,25 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Statistics by command. A loop counts in plain numbers and adds them to the node's totals once a
-// turn. Of quick commands only the first call in a turn is timed, and taken for all of them: to read the
-// clock twice for every command would cost a pipeline a tenth of its speed.
+// This file collects per-command statistics. Each event loop counts in non-atomic variables and adds them to the node's
+// totals once per iteration. For fast commands, only the first call in each iteration is timed, and its duration is
+// used for the rest, because reading the clock twice per command would reduce pipelined throughput by about 10%.
 
-// CallStats is what INFO commandstats shows of a command.
+// CommandStats holds the statistics that INFO commandstats reports for one command.
 type CommandStats struct {
 	Info                    *command.Info
 	Calls, Rejected, Failed uint64
-	Nanos                   uint64 // estimated, see above
+	Nanos                   uint64 // total time; an estimate, because fast commands are sampled
 	Latency                 Histogram
 }
 
 type commandCounter struct {
 	calls, rejected, failed, nanos atomic.Uint64
-	histogram                      atomic.Pointer[atomicHistogram] // nil: no call was timed
+	histogram                      atomic.Pointer[atomicHistogram] // nil until a call has been timed
 }
 
-// note notes how long each of so many calls has taken. Without tracks the histogram does not have them.
+// recordLatency records a number of calls that each took the given time. It updates the histogram only if tracking is
+// true.
 func (c *commandCounter) recordLatency(took time.Duration, calls uint64, tracking bool) {
 	c.nanos.Add(uint64(took) * calls)
 	if !tracking {
@@ -44,25 +45,26 @@ func (c *commandCounter) recordLatency(took time.Duration, calls uint64, trackin
 	h[bucketIndex(took)].Add(calls)
 }
 
-// Scripts can return any error, so both the number of counted error codes and their length in bytes are limited.
+// Scripts can return arbitrary errors, so both the number of distinct error codes and their length in bytes are
+// limited.
 const (
 	maxErrorCodes      = 128
 	maxErrorCodeLength = 30
 )
 
-// Calls are the node's totals.
+// CommandMetrics holds the node's command statistics, slow log, hot keys and latency history.
 type CommandMetrics struct {
 	byID    []commandCounter
-	fast    []bool // which commands are, by ID
+	fast    []bool // result of isFast, indexed by command ID
 	SlowLog SlowLog
 	HotKeys HotKeys
 	Latency LatencyMonitor
 
 	mu     sync.Mutex
-	errors map[string]uint64 // by code
+	errors map[string]uint64 // counts by error code
 }
 
-// prepare makes room for the commands of a table.
+// init allocates the counters for the commands in table.
 func (s *CommandMetrics) init(table *command.Table) {
 	s.byID, s.fast, s.errors = make([]commandCounter, table.Len()), make([]bool, table.Len()), map[string]uint64{}
 	for _, info := range table.All() {
@@ -70,28 +72,29 @@ func (s *CommandMetrics) init(table *command.Table) {
 	}
 }
 
-// turnCalls are one loop's counters of this turn.
+// loopMetrics holds an event loop's per-command counters for the current iteration.
 type loopMetrics struct {
 	byID    []loopCounter
-	touched []int // IDs of the counters that are not zero
+	touched []int // IDs of the non-zero counters
 	pending []pendingSample
 	free    freeList[*timing]
 }
 
-// turnCounter is small, as with the portable driver each connection has one for every command.
+// loopCounter counts the calls of one command in the current iteration. It is kept small because, with the portable
+// driver, each connection has one for every command.
 type loopCounter struct {
 	calls, rejected, failed uint32
-	timedIndividually       uint32 // of the calls, whose times were noted one by one
-	nanos                   int64  // of the first of the others, 0: none of them was timed
+	timedIndividually       uint32 // number of calls whose latency was recorded individually
+	nanos                   int64  // duration of the sampled call that represents the rest, or 0 if none
 }
 
-// lateCall is that first call of a command, if it was not answered at once.
+// pendingSample is a sampled call that did not complete immediately.
 type pendingSample struct {
-	id int // the command's
+	id int // command ID
 	*timing
 }
 
-// takeLate returns the late call of a command, nil if there is none.
+// pendingTiming returns the timing of a command's pending sample, or nil if there is none.
 func (t *loopMetrics) pendingTiming(id int) *timing {
 	for i := range t.pending {
 		if t.pending[i].id == id {
@@ -101,12 +104,12 @@ func (t *loopMetrics) pendingTiming(id int) *timing {
 	return nil
 }
 
-// average returns how long a call has taken on average.
+// average returns the mean duration of a call.
 func (c *commandCounter) average() time.Duration {
 	return time.Duration(c.nanos.Load() / max(c.calls.Load(), 1))
 }
 
-// of returns the counter of a command.
+// counter returns the counter of a command and marks it as touched.
 func (t *loopMetrics) counter(info *command.Info) *loopCounter {
 	c := &t.byID[info.ID]
 	if c.calls|c.rejected|c.failed == 0 {
@@ -115,7 +118,7 @@ func (t *loopMetrics) counter(info *command.Info) *loopCounter {
 	return c
 }
 
-// add adds a loop's counters, and clears them.
+// merge adds an event loop's counters to the totals and resets them.
 func (s *CommandMetrics) merge(t *loopMetrics, tracking bool) {
 	for _, id := range t.touched {
 		from, to := &t.byID[id], &s.byID[id]
@@ -143,7 +146,7 @@ func (s *CommandMetrics) merge(t *loopMetrics, tracking bool) {
 	t.touched, t.pending = t.touched[:0], t.pending[:0]
 }
 
-// run queues the command, or dispatches and counts it.
+// run queues the command if a transaction is open. Otherwise it dispatches and counts the command.
 func (s *Session) run(info *command.Info, args [][]byte) {
 	s.last = info
 	if s.tx.queue != nil && info.Flags&command.Immediate == 0 {
@@ -163,7 +166,7 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 		s.w.count(info)
 		return
 	}
-	var loggedArgs argbuf.Packed // a shard may take over large words, so that they are gone when the command has ended
+	var loggedArgs argbuf.Packed // copied first, because a shard may take ownership of large arguments
 	if timeEach && len(s.input.extents) > 0 {
 		loggedArgs = appendLoggedArgs(nil, info, args)
 	}
@@ -186,8 +189,9 @@ func (s *Session) run(info *command.Info, args [][]byte) {
 	}
 }
 
-// sample notes how long a command has taken that was dispatched. If it is answered later, that is done then. alone: it
-// stands for itself, else for all calls of its turn that do not.
+// recordSample records the duration of a dispatched command. If the reply is still pending, the duration is recorded
+// when it arrives. If individual is true, the sample represents only this call. Otherwise it represents all calls of
+// the command in this iteration that are not timed individually.
 func (r *router) recordSample(info *command.Info, ticket uint64, took time.Duration, individual bool) {
 	w := r.s.w
 	c, t := &w.metrics.byID[info.ID], r.pendingTiming(ticket, w.lastTimedStart)
@@ -208,7 +212,7 @@ func (r *router) recordSample(info *command.Info, ticket uint64, took time.Durat
 	c.timedIndividually++
 }
 
-// count counts a call after it was made, so that INFO does not count itself.
+// count counts a call. It is called after the command has run, so that INFO does not count itself.
 func (w *worker) count(info *command.Info) *loopCounter {
 	w.commands++
 	c := w.metrics.counter(info)
@@ -216,8 +220,8 @@ func (w *worker) count(info *command.Info) *loopCounter {
 	return c
 }
 
-// erred counts the n errors in replies. info is the command that was answered, nil if there is no such
-// command.
+// countErrors counts the n errors in replies. info is the command that produced them, or nil if they are not attributed
+// to a command.
 func (w *worker) countErrors(info *command.Info, replies []byte, n uint64) {
 	w.errors += n
 	w.srv.Metrics.countErrors(replies)
@@ -226,7 +230,7 @@ func (w *worker) countErrors(info *command.Info, replies []byte, n uint64) {
 	}
 }
 
-// countErrors counts the errors in replies by their codes.
+// countErrors counts the errors in replies by error code.
 func (s *CommandMetrics) countErrors(replies []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -251,7 +255,7 @@ func errorCode(text []byte) string {
 	return "ERR"
 }
 
-// List returns the figures of the commands that were called or refused, in the order of their IDs.
+// List returns the statistics of every command that has been called or rejected, in ID order.
 func (s *CommandMetrics) List(table *command.Table) (list []CommandStats) {
 	for id := range s.byID {
 		c := &s.byID[id]
@@ -269,7 +273,7 @@ func (s *CommandMetrics) List(table *command.Table) (list []CommandStats) {
 	return list
 }
 
-// Took returns how many commands there were in each class of figures.Took.
+// LatencyCounts returns the number of calls in each latency class of stats.Histogram.
 func (s *CommandMetrics) LatencyCounts() (n [stats.NumBuckets]uint64) {
 	for id := range s.byID {
 		if h := s.byID[id].histogram.Load(); h != nil {
@@ -281,7 +285,7 @@ func (s *CommandMetrics) LatencyCounts() (n [stats.NumBuckets]uint64) {
 	return n
 }
 
-// reads returns how many calls there were of commands that only read.
+// readCount returns the total number of calls of read-only commands.
 func (s *CommandMetrics) readCount(table *command.Table) (n uint64) {
 	for _, info := range table.All() {
 		if info.Flags&command.ReadOnly != 0 {
@@ -291,17 +295,18 @@ func (s *CommandMetrics) readCount(table *command.Table) (n uint64) {
 	return n
 }
 
-// Errors returns how many errors of each code were sent.
+// Errors returns the number of error replies by error code.
 func (s *CommandMetrics) Errors() map[string]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.errors)
 }
 
-// FlushStats adds the counters of this session's loop to the totals.
+// FlushStats adds the counters of this session's event loop to the node's totals.
 func (s *Session) FlushStats() { s.Server.flushStats(s.w) }
 
-// ResetStats sets the counters of INFO to zero. Loops add the counters of their current turns later.
+// ResetStats resets the counters reported by INFO. Counts that event loops have not yet flushed are added after the
+// reset.
 func (srv *Server) ResetStats() {
 	srv.Metrics.mu.Lock()
 	clear(srv.Metrics.errors)

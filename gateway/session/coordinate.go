@@ -13,22 +13,25 @@ import (
 )
 
 const (
-	// maxDriving is how many calls a loop may coordinate before sessions that have commands in flight wait with the
-	// next one: the state of all calls should fit into the processor's cache.
+	// maxCoordinated is the number of calls that an event loop coordinates before sessions that already have commands
+	// in flight must wait. The limit keeps the state of all calls within the CPU cache.
 	maxCoordinated = 128
-	// maxPlanned is that for calls with plans. Few of them are under way, as the others wait in their groups. So whole
-	// pipelines are taken in, and each is answered by one write.
+	// maxCoordinatedPlans is the corresponding limit for calls that have a plan. It can be higher because most such
+	// calls wait in batches and only a few are active. Whole pipelines are therefore admitted, and each is answered
+	// with a single write.
 	maxCoordinatedPlans = 1024
 )
 
-// crowded tells whether the loop coordinates so many calls that a session with commands in flight waits with this one.
+// tooManyCalls reports whether the event loop is coordinating so many calls that a session with commands in flight must
+// wait before starting this one.
 func (w *worker) tooManyCalls(info *command.Info) bool {
 	return w.coordinating >= maxCoordinated && (w.coordinating >= maxCoordinatedPlans || !w.srv.Env.HasPlan(info))
 }
 
-// alarm gives a loop a turn within coordinator.GroupPatience, also if nothing else happens.
+// wakeupTimer ensures that an event loop runs another iteration within coordinator.MaxBatchDelayMillis, even if it is
+// otherwise idle.
 type wakeupTimer struct {
-	conn  *eventloop.Conn // any of the loop's, also one that has ended
+	conn  *eventloop.Conn // any connection of the loop, even a closed one
 	armed bool
 }
 
@@ -39,8 +42,8 @@ func (a *wakeupTimer) arm() {
 	}
 }
 
-// drive runs a call whose keys are on several nodes as a saga that the session's own loop coordinates. It is false
-// if the call would keep the loop too long, or may block its client.
+// runOnLoop runs a call whose keys are on several nodes as a saga that the session's own event loop coordinates. It
+// returns false if the call could occupy the loop for too long or could block its client.
 func (f *inflight) runOnLoop(call *saga.Call) bool {
 	w := f.s.w
 	if w.loop == nil || call.Cmd.Flags&command.Blocking != 0 || !w.srv.Env.LoopSafe(call) {
@@ -70,7 +73,7 @@ func (f *inflight) runOnLoop(call *saga.Call) bool {
 	return true
 }
 
-// coordinate makes the call a part of a group, or a saga by itself.
+// coordinate adds the call to a batch, or starts it as a separate saga.
 func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 	w := f.s.w
 	if w.batcher == nil {
@@ -87,13 +90,14 @@ func (f *inflight) coordinate(call *saga.Call, ticket uint64) {
 	f.s.Server.Sagas.Drive((*driver)(f), ticket, call, f.post)
 }
 
-// follows tells whether the call can run behind the client's last one, which uses the same keys: see coordinator.Grouper.
+// canChain reports whether the call can be chained after the client's previous call, which uses the same keys. See
+// coordinator.Batcher.
 func (f *inflight) canChain(call *saga.Call) bool {
 	w := f.s.w
 	return w.batcher != nil && w.batcher.CanAddOrdered((*driver)(f), call)
 }
 
-// follow makes a call that follows run.
+// chain starts the call after the client's previous call if canChain allows it, and reports whether it did.
 func (f *inflight) chain(call *saga.Call) bool {
 	if f.s.Replies.len() == 0 || !f.canChain(call) {
 		return false
@@ -105,10 +109,10 @@ func (f *inflight) chain(call *saga.Call) bool {
 	return true
 }
 
-// driver connects the sagas that a session's loop coordinates to other nodes and to the client.
+// driver connects the sagas that a session's event loop coordinates to the other nodes and to the client.
 type driver inflight
 
-// Order implements coordinator.Driver.
+// SendRequest implements coordinator.Driver.
 func (d *driver) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	return d.s.w.loop.SendSagaRequest(to, o)
 }
@@ -125,5 +129,5 @@ func (d *driver) Done(ticket uint64, out []byte) {
 	}
 }
 
-// On implements coordinator.Driver.
+// IsLoop implements coordinator.Driver.
 func (d *driver) IsLoop(loop any) bool { l, ok := loop.(*peer.Loop); return ok && l == d.s.w.loop }

@@ -11,42 +11,44 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// sizes answers DBSIZE where shards are on several nodes, for all clients of a loop together. It looks at the tallies of all
-// nodes, twice: if none has changed since the look before, there was a moment after the command had come at which all were as
-// they are. The look before may be one for earlier clients. If tallies change all the time, a saga counts.
+// dbSizer serves DBSIZE for all clients of an event loop when the shards are spread over several nodes. It polls the
+// tallies of all nodes in rounds. If no tally has changed between two consecutive rounds, then all of them held those
+// values at some point after the command arrived. The earlier round may have been run for earlier clients. If the
+// tallies keep changing, a saga counts the keys instead.
 type dbSizer struct {
 	w         *worker
-	queued    []dbSizeRequest // wait for a look that has not begun
-	current   []dbSizeRequest // wait for the one under way
-	rounds    int             // how many there were for these
-	remaining int             // answers that are still awaited
+	queued    []dbSizeRequest // requests waiting for a new round to start
+	current   []dbSizeRequest // requests served by the round in progress
+	rounds    int             // rounds run so far for the current requests
+	remaining int             // responses still outstanding
 
-	prevTallies, tallies []nodeTally // of the look before, and of this one
+	prevTallies, tallies []nodeTally // results of the previous and the current round
 }
 
-// sized is a DBSIZE that waits.
+// dbSizeRequest is a pending DBSIZE command.
 type dbSizeRequest struct {
 	f      *inflight
 	ticket uint64
 	db     int
 }
 
-// nodeTally is what a node has answered, with the epoch of its directory, 0 if it could not tell.
+// nodeTally is a node's response. epoch is the epoch of the node's topology, or 0 if the node could not provide a
+// tally.
 type nodeTally struct {
 	node  topology.MemberNumber
 	epoch uint64
 	view  engine.KeyCounts
 }
 
-// maxLooks is how often tallies are looked at for one DBSIZE.
+// maxDBSizeRounds is the number of rounds after which DBSIZE falls back to a saga.
 const maxDBSizeRounds = 5
 
-// isSize tells whether the command is a DBSIZE of the whole cluster that sizes can answer.
+// isClusterDBSize reports whether the command is a cluster-wide DBSIZE that dbSizer can serve.
 func (f *inflight) isClusterDBSize(cmd *command.Info) bool {
 	return cmd == f.s.Server.Env.DBSize && !f.s.Port.NodeScoped(cmd) && f.s.w.loop != nil
 }
 
-// begin begins a look for those who wait, at the end of a turn.
+// begin starts a round for the queued requests, unless one is in progress. It is called at the end of an iteration.
 func (z *dbSizer) begin() {
 	if len(z.queued) > 0 && len(z.current) == 0 {
 		z.current, z.queued, z.rounds = z.queued, nil, 0
@@ -60,7 +62,7 @@ func (z *dbSizer) poll() {
 	d := w.srv.Env.Topology.Load()
 	z.prevTallies, z.tallies = z.tallies, z.prevTallies[:0]
 	z.rounds++
-	z.remaining = 1 // until all are asked
+	z.remaining = 1 // keeps the round open until all requests have been sent
 	for i := range d.Members {
 		n := nodeTally{node: d.Members[i].Number}
 		switch {
@@ -80,7 +82,7 @@ func (z *dbSizer) poll() {
 	z.onResponse()
 }
 
-// answered is called for each node's answer, and once when all were asked.
+// onResponse is called for each node's response, and once after all requests have been sent.
 func (z *dbSizer) onResponse() {
 	if z.remaining--; z.remaining > 0 {
 		return
@@ -97,7 +99,7 @@ func (z *dbSizer) onResponse() {
 	}
 }
 
-// whole tells whether the nodes that have answered have all shards, by one directory.
+// coversAllShards reports whether the responses cover every shard and were all made under the same topology epoch.
 func (z *dbSizer) coversAllShards() bool {
 	open := int64(0)
 	for i := range z.tallies {
@@ -108,7 +110,7 @@ func (z *dbSizer) coversAllShards() bool {
 	return open == int64(z.w.srv.Env.Slots.Shards())
 }
 
-// take returns those who have waited for this look.
+// takeCurrent removes and returns the requests that were waiting for this round.
 func (z *dbSizer) takeCurrent() (list []dbSizeRequest) {
 	list, z.current = z.current, nil
 	return list
@@ -144,7 +146,8 @@ func (z *dbSizer) Deferred(uint64, []byte) { z.onResponse() }
 // Unknown implements peer.Asker.
 func (z *dbSizer) Unknown(uint64, []byte) { z.onResponse() }
 
-// isLook tells whether the command may be in flight with others like it, as it changes nothing and has no key of its own.
+// isKeyspaceRead reports whether the command is a keyless read, such as DBSIZE or SCAN, that may be in flight together
+// with others of its kind.
 func (f *inflight) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
 	if f.isClusterDBSize(cmd) {
 		return true
@@ -153,14 +156,14 @@ func (f *inflight) isKeyspaceRead(cmd *command.Info, args [][]byte) bool {
 	return begins && !f.s.Port.ClusterMode
 }
 
-// size makes a DBSIZE wait for the next look.
+// queueDBSize queues a DBSIZE for the next round.
 func (f *inflight) queueDBSize(call *saga.Call, ticket uint64) {
 	z := &f.s.w.dbSize
 	z.w = f.s.w
 	z.queued = append(z.queued, dbSizeRequest{f, ticket, call.DB})
 }
 
-// sizeBySaga carries a DBSIZE out as a saga.
+// dbSizeBySaga runs a DBSIZE as a saga.
 func (f *inflight) dbSizeBySaga(a dbSizeRequest) {
 	if f.s.poster.closed.Load() {
 		f.s.w.coordinating--

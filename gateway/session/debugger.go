@@ -8,13 +8,14 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Debugger debugs the next script of a client that has said SCRIPT DEBUG. Its methods are called on the session's loop.
+// Debugger debugs the next script of a client that has sent SCRIPT DEBUG. Its methods are called on the session's event
+// loop.
 type Debugger interface {
-	// Begun tells whether the script has begun. From then on all that the client says is for the debugger.
+	// Started reports whether the script has started. From then on, all of the client's commands go to the debugger.
 	Started() bool
-	// Take takes the EVAL, or a command for the debugger.
+	// Handle processes the initial EVAL or a subsequent debugger command.
 	Handle(s *Session, r *LocalCall)
-	// End tells that the client has gone.
+	// Close notifies the debugger that the client has disconnected.
 	Close()
 }
 
@@ -23,7 +24,8 @@ const (
 	errDebugInMulti reply.Error = "ERR Scripts cannot be debugged inside MULTI"
 )
 
-// debugged gives a command to the session's debugger, and tells whether it was for that. info and err are what resolve has said.
+// routeToDebugger passes a command to the session's debugger if it is meant for it, and reports whether the command was
+// handled. info and err are the results of resolve.
 func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.Error) bool {
 	if !s.Debugger.Started() {
 		if err != "" || !saga.IsEval(info) {
@@ -43,8 +45,9 @@ func (s *Session) routeToDebugger(info *command.Info, args [][]byte, err reply.E
 	return true
 }
 
-// Aside returns a function that carries out a call by messages for the client, with the rights that this has now. Any
-// goroutine may call it while the client waits. done is called once, when the reply is in call.Out.
+// Submitter returns a function that runs a call by messages on the client's behalf, with the permissions that the
+// client has now. The function may be called from any goroutine while the client is paused. It calls done once, when
+// the reply is in call.Out.
 func (s *Session) Submitter() func(call *saga.Call, done func()) {
 	var template saga.Call
 	s.router.prepareCall(&template, nil)

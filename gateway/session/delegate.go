@@ -10,13 +10,13 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// delegate sends a call whole to the node that has all of its keys, if one does, or with whose keys it begins: see
-// peer.Loop.Call.
+// delegate sends a whole call to the remote node that holds all of its keys, or the keys that it starts with. It
+// reports whether the call was sent. See peer.Loop.Call.
 func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
-	if call.Cmd.Flags&command.Internal != 0 || f.topo.MixedVersions { // a node of an older version may not know what a script calls
+	if call.Cmd.Flags&command.Internal != 0 || f.topo.MixedVersions {
 		return false
 	}
-	// The other node does not know what a script must not do.
+	// The remote node cannot enforce this session's restrictions on a script.
 	if f.s.writesForbidden() || f.s.upstreamDown() || f.s.input.settings.FullShards != nil {
 		return false
 	}
@@ -35,14 +35,14 @@ func (f *inflight) delegate(call *saga.Call, ticket uint64) bool {
 	a := f.s.Replies.find(ticket)
 	f.setFlowControl(&w.remote, a)
 	sent := w.loop.Call(to, &w.remote, conn, (*delegatedCall)(f), ticket)
-	w.remote.Args = nil // they are the connection's
+	w.remote.Args = nil // the arguments belong to the connection's input buffer
 	if sent {
 		f.markSent(a)
 	}
 	return sent
 }
 
-// resendCall sends a deferred call again, or coordinates it here if its keys are no longer on one other node.
+// resendCall resends a deferred call, or coordinates it locally if its keys are no longer all on one remote node.
 func (f *inflight) resendCall(r *retry) {
 	s := f.s
 	call := &saga.Call{Cmd: r.cmd, Args: r.args, DB: r.db}
@@ -52,8 +52,8 @@ func (f *inflight) resendCall(r *retry) {
 	}
 }
 
-// ownerOfAll returns the other node that has all keys of a call, 0 if there is none, and the slot of one of them. Of a SCAN
-// these are the keys that it probably reads.
+// soleRemotePrimary returns the remote node that is the primary for all keys of a call, and the slot of one of those
+// keys. It returns node 0 if there is no such node. For SCAN, it considers the keys that the call is likely to read.
 func (w *worker) soleRemotePrimary(call *saga.Call) (primary topology.MemberNumber, keySlot uint16) {
 	env := w.srv.Env
 	if keySlot, ok := env.StartSlot(call); ok {
@@ -74,17 +74,17 @@ func (w *worker) soleRemotePrimary(call *saga.Call) (primary topology.MemberNumb
 	return primary, keySlot
 }
 
-// keysOf returns the positions of a command's keys, in memory of the loop.
+// keysOf returns the positions of a command's keys. The result is valid until the event loop's next call to keysOf.
 func (w *worker) keysOf(info *command.Info, args [][]byte) []command.KeyPos {
 	keys, err := command.Keys(info, args, w.keys[:0])
 	if err != nil {
-		return nil // the command has no keys, and will answer with an error
+		return nil // the keys cannot be determined, so the command will fail with an error
 	}
 	w.keys = keys
 	return keys
 }
 
-// delegated gets the outcome of a call that was sent whole.
+// delegatedCall receives the outcome of a call that was delegated to another node.
 type delegatedCall inflight
 
 // Replied implements peer.Asker.
@@ -95,7 +95,7 @@ func (d *delegatedCall) Replied(ticket uint64, out []byte) {
 	})
 }
 
-// Refused implements peer.Asker: this node coordinates the call.
+// Refused implements peer.ReplyHandler. It falls back to coordinating the call on this node.
 func (d *delegatedCall) Refused(ticket uint64, request []byte) {
 	s, f := d.s, (*inflight)(d)
 	s.poster.runGuarded(func() {

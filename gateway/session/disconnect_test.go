@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestClientsThatVanish: clients go away in the middle of their sagas over nodes. Each saga ends whole or not at all, and leaves no key locked.
+// Clients disconnect in the middle of multi-node sagas. Each saga must be atomic and must leave no key locked.
 func TestClientsDisconnectDuringSagas(t *testing.T) {
 	a, b, list, other := keyAt(0, 0), keyAt(1, 0), keyAt(1, 1), keyAt(0, 1)
 	transfer := "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])"
@@ -38,18 +38,18 @@ func TestClientsDisconnectDuringSagas(t *testing.T) {
 		c.do("DEL", list, other)
 		sum := "return (redis.call('GET', KEYS[1]) or 0) + (redis.call('GET', KEYS[2]) or 0)"
 		if got := c.do("EVAL", sum, "2", a, b); got != ":0" {
-			t.Errorf("the sum is %s", got)
+			t.Errorf("the sum of the counters is %s, want 0", got)
 		}
 		for i, g := range tc.nodes {
-			tc.await("no blocked client", func() bool { return g.Server.Stats.Blocked.Load() == 0 })
+			tc.await("all clients to be unblocked", func() bool { return g.Server.Stats.Blocked.Load() == 0 })
 			if got := tc.dial(i).info("troupe_recovered_panics"); got != "0" {
-				t.Errorf("node %d has met %q panics", i, got)
+				t.Errorf("node %d recovered from %q panics", i, got)
 			}
 		}
 	})
 }
 
-// vanish sends some of the calls, and soon closes or resets its connection.
+// sendAndDisconnect sends a few random calls, and then closes or resets the connection after a short delay.
 func sendAndDisconnect(t *testing.T, addr string, calls [][]byte) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -65,6 +65,6 @@ func sendAndDisconnect(t *testing.T, addr string, calls [][]byte) {
 		t.Error(err)
 	}
 	if time.Sleep(rand.N(2 * time.Millisecond)); rand.IntN(2) == 0 {
-		_ = c.(*net.TCPConn).SetLinger(0) // else it closes
+		_ = c.(*net.TCPConn).SetLinger(0) // reset the connection instead of closing it normally
 	}
 }

@@ -11,18 +11,18 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// router sends the commands of a session to where they run.
+// router dispatches a session's commands to the place where they execute.
 type router struct {
 	s              *Session
-	locked         *shard.Handle // the shard whose mailbox the session owns now, nil: none
-	outOfMemory    bool          // the node had no room when the command began
-	oom            reply.Error   // why a script that began then must not add data, "" if it may
-	scriptsFetched bool          // other nodes were asked for the scripts that the command needs
-	timing         *timing       // of the command that the client waits for, nil: it is not timed
-	pendingMonitor [][]byte      // what MONITOR will show once the client's EXEC has ended
+	locked         *shard.Handle // the shard whose mailbox lock the session holds, or nil
+	outOfMemory    bool          // the node was out of memory when the command started
+	oom            reply.Error   // the error for script commands that add data, or "" if they are allowed
+	scriptsFetched bool          // peers have already been queried for the command's scripts
+	timing         *timing       // timing of the command that the client is waiting for, or nil
+	pendingMonitor [][]byte      // the EXEC to send to MONITOR clients once it has finished
 }
 
-// dispatch runs a command by its route.
+// dispatch runs a command according to its route.
 func (r *router) dispatch(info *command.Info, args [][]byte) {
 	info = r.s.Server.Env.SingleKeyCommand(info, len(args))
 	switch info.Route {
@@ -43,8 +43,8 @@ func (r *router) dispatch(info *command.Info, args [][]byte) {
 	}
 }
 
-// single runs a command on one key: at once if the session can take the ownership of the shard's
-// mailbox, which it keeps for the next command; otherwise by a message.
+// runSingle runs a single-key command. If the session can lock the shard's mailbox, the command runs inline and the
+// lock is kept for the next command. Otherwise the command is posted to the shard, or forwarded if the shard is remote.
 func (r *router) runSingle(info *command.Info, args [][]byte) {
 	s, env := r.s, r.s.Server.Env
 	key := info.KeyPos
@@ -99,7 +99,7 @@ func (r *router) runSingle(info *command.Info, args [][]byte) {
 	}
 }
 
-// own takes the ownership of a shard's mailbox and releases the one it had.
+// lockShard releases the mailbox lock that the session holds, if any, and tries to lock the mailbox of h.
 func (r *router) lockShard(h *shard.Handle) bool {
 	r.unlockShard()
 	if !h.Mailbox.TryLockSpin() {
@@ -109,8 +109,8 @@ func (r *router) lockShard(h *shard.Handle) bool {
 	return true
 }
 
-// release releases the ownership of a mailbox, if the session has one. It must do so before a system
-// call and before a saga.
+// unlockShard releases the mailbox lock that the session holds, if any. It must be called before any system call and
+// before starting a saga.
 func (r *router) unlockShard() {
 	if r.locked != nil {
 		r.locked.Mailbox.Unlock()
@@ -118,9 +118,9 @@ func (r *router) unlockShard() {
 	}
 }
 
-// call runs a command that spans shards: inline if all of its shards are free, else by messages. It
-// fills in the session's part of the call. then, if not nil, gets the reply instead of the client, on
-// the session's loop; the client waits meanwhile.
+// runCall runs a multi-shard command, inline if all of its shards are free and by messages otherwise. It fills in the
+// session's fields of the call. If then is not nil, it receives the reply instead of the client, on the session's event
+// loop, and the client stays paused until then.
 func (r *router) runCall(call *saga.Call, then func(out *reply.Writer)) {
 	s, out := r.s, r.s.Replies.out()
 	if then != nil {
@@ -146,7 +146,7 @@ func (r *router) runCall(call *saga.Call, then func(out *reply.Writer)) {
 	if then == nil && s.inflight.runOnLoop(call) {
 		return
 	}
-	s.FlushStats() // the call may be INFO's
+	s.FlushStats() // the call may be an INFO, which reads the counters
 	owned := call.Clone()
 	owned.Post = s.poster.postAlways
 	if call.Block != nil {
@@ -160,7 +160,7 @@ func (r *router) runCall(call *saga.Call, then func(out *reply.Writer)) {
 	s.Server.Sagas.Submit(loop, owned, func() { s.poster.postIfOpen(func() { r.onCallReply(owned.Out, then) }) })
 }
 
-// prepare fills in the session's part of a call.
+// prepareCall fills in the session's fields of a call.
 func (r *router) prepareCall(call *saga.Call, out *reply.Writer) {
 	s := r.s
 	call.Now, call.Out, call.Local, call.Client = s.w.clock(), out, s, s.engineClient()
@@ -178,8 +178,8 @@ func (r *router) prepareCall(call *saga.Call, out *reply.Writer) {
 	}
 }
 
-// answer takes the reply of a call that ran by messages. The reply is empty if the client has blocked:
-// whatever ends the wait answers.
+// onCallReply handles the reply of a call that ran by messages. The reply is empty if the client has blocked, in which
+// case the event that ends the wait sends the reply.
 func (r *router) onCallReply(out *reply.Writer, then func(*reply.Writer)) {
 	switch s := r.s; {
 	case s.blocked != nil || len(out.Buf) == 0:
@@ -188,7 +188,7 @@ func (r *router) onCallReply(out *reply.Writer, then func(*reply.Writer)) {
 	default:
 		s.Conn.Resume()
 		s.Replies.ProtectOutput()
-		if r.finish(out, then); !s.Conn.Paused() { // else it waits for more
+		if r.finish(out, then); !s.Conn.Paused() { // the callback may have paused the client again
 			r.finishCommand()
 			s.Replies.applyReplyMode()
 		}
@@ -196,7 +196,7 @@ func (r *router) onCallReply(out *reply.Writer, then func(*reply.Writer)) {
 	}
 }
 
-// finish gives a reply to then. Without then the client has it already.
+// finish passes a reply to then. If then is nil, the reply is already in the client's output.
 func (r *router) finish(out *reply.Writer, then func(*reply.Writer)) {
 	if then == nil {
 		return
@@ -208,8 +208,8 @@ func (r *router) finish(out *reply.Writer, then func(*reply.Writer)) {
 	then(out)
 }
 
-// inline runs the call on this goroutine. A panic of its program is answered
-// as an internal error.
+// runInline tries to run the call on this goroutine and reports whether it completed. A panic in the program results in
+// an internal error reply.
 func (r *router) runInline(call *saga.Call) (done bool) {
 	w, start := r.s.w, len(call.Out.Buf)
 	defer func() {
@@ -226,14 +226,14 @@ func (r *router) runInline(call *saga.Call) (done bool) {
 	runner := w.runner
 	if runner == nil {
 		runner = w.srv.Env.NewRunner()
-		if w.srv.Loading() == "" { // else the runner has no shards, and must not be kept
+		if w.srv.Loading() == "" { // a runner created while loading has no shards and must not be cached
 			w.runner = runner
 		}
 	}
 	return runner.Inline(call)
 }
 
-// local runs a command of the connection.
+// runLocal runs a command of RouteLocal.
 func (r *router) runLocal(info *command.Info, args [][]byte) {
 	s, c := r.s, &r.s.w.local
 	*c = LocalCall{Cmd: info, Args: args, Out: &s.Conn.W, DB: &s.DB}
@@ -253,11 +253,11 @@ func (r *router) runLocal(info *command.Info, args [][]byte) {
 	}
 }
 
-// actsOnConnection marks the local commands that run without a reply limit. They have effects that cannot be undone, or
-// write other output than their reply. None of them repeats stored data, and EXEC is limited as a saga.
+// actsOnConnection marks the local commands that run without a reply limit, because they have irreversible effects or
+// write output other than their reply. None of them returns stored data, and EXEC is limited as a saga.
 const actsOnConnection = command.NoScript | command.PubSub | command.MayReplicate
 
-// answer sends the reply that the connection was paused for, and resumes it.
+// replyAndResume sends the reply that the connection was paused for, and resumes the connection.
 func (s *Session) replyAndResume(out *reply.Writer) {
 	if s.poster.closed.Load() {
 		return
@@ -274,7 +274,7 @@ func (s *Session) replyAndResume(out *reply.Writer) {
 	s.endIteration()
 }
 
-// ended ends the timing of the command that the client has waited for.
+// finishCommand completes the timing and MONITOR output of the command that the client was waiting for.
 func (r *router) finishCommand() {
 	t := r.timing
 	r.timing = nil
@@ -303,7 +303,7 @@ func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply
 		if c := &s.Server.commands[cmd.ID]; c.AlsoInTx {
 			c.Run(s, &LocalCall{Cmd: cmd, Args: args, Out: &reply.Writer{Proto: out.Proto}, Tx: t, DB: db})
 		}
-		out.Null() // splice replaces it
+		out.Null() // a placeholder, which splice replaces
 		return
 	}
 	if s.Server.unknownElsewhere(cmd) {
@@ -312,7 +312,7 @@ func (s *Session) RunLocal(cmd *command.Info, args [][]byte, db *int, out *reply
 	}
 	r := &LocalCall{Cmd: cmd, Args: args, Out: out, Tx: t, DB: db}
 	start := len(out.Buf)
-	defer func() { // a saga waits for the reply, even after a panic
+	defer func() { // the saga needs a reply even if the handler panics
 		if p := recover(); p != nil {
 			s.Server.RecordPanic(p)
 			out.Buf = out.Buf[:start]

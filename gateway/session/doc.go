@@ -1,14 +1,15 @@
-// Package session is the protocol side of a client's connection. A Session consists of
+// Package session handles the protocol side of client connections. A Server holds the state that all clients of a node
+// share, and a Session represents one client. A Session consists of the following parts:
 //
-//   - input, which reads commands and their large words (input.go, process.go),
-//   - router, which runs each command by the Route in its row (dispatch.go),
-//   - inflight, the commands that run elsewhere: on other nodes (forward.go, delegate.go), at busy
-//     shards, and as sagas that the event loop drives (drive.go),
-//   - Replies, which keeps the replies in the order of the commands (replies.go, pipe.go),
-//   - transaction, what MULTI and WATCH have begun (multi.go, splice.go), and
-//   - blocking, a blocked command (block.go, relocate.go).
+//   - input parses commands and reads their large arguments.
+//   - router dispatches each command according to the Route in its spec.
+//   - inflight tracks the commands that run elsewhere: on other nodes, on busy shards, or as sagas that the event loop
+//     coordinates.
+//   - Replies keeps the replies in command order.
+//   - transaction holds the state of MULTI and WATCH.
+//   - blockedCommand holds the state of a blocked command.
 //
-// A session runs on its connection's event loop only. A command for an idle shard runs there at once,
-// with the ownership of the shard's mailbox, and writes its reply into the connection's output. A
-// command that must wait owns its memory, and its reply comes back to the loop as a posted function.
+// A session runs only on its connection's event loop. A command for an idle shard runs there inline, holding the
+// shard's mailbox lock, and writes its reply directly to the connection's output. A command that must wait copies its
+// arguments, and its reply returns to the event loop as a posted function.
 package session

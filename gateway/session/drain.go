@@ -3,23 +3,28 @@ package session
 import "time"
 
 const (
-	// quietFor is after how long Dismiss closes the connections of clients that say nothing, and twice that in a transaction.
+	// dismissIdleTime is how long DrainClients waits before it closes idle connections. Clients in a transaction get
+	// twice as long.
 	dismissIdleTime = 100 * time.Millisecond
-	// dismissFor is how long it waits for clients that wait for a reply.
+	// dismissTimeout is how long DrainClients waits for clients that have a reply pending.
 	dismissTimeout = 2 * time.Second
 )
 
-// Dismiss closes all clients' connections and refuses new ones, before the node leaves its cluster: other
-// nodes would abort what it began for them afterwards. A connection ends with a reply: then its client is not just about to send a
-// command, which would be lost. Only those that say nothing are closed in between, and a client that has begun a transaction has some
-// time to end it. A blocked client is closed unless it is being served: nothing is popped for it that it would not get.
+// DrainClients closes all client connections and rejects new ones. It must be called before the node leaves the
+// cluster, because other nodes would abort any transaction that it started afterwards.
+//
+// An active connection is closed right after a reply, when the client is least likely to be sending a command that
+// would be lost. Only idle connections are closed between commands, and a client in a transaction gets extra time to
+// finish it. A blocked client is closed unless it is already being served, so no element is popped that the client
+// would not receive.
 func (srv *Server) DrainClients() {
 	srv.admission.draining.Store(true)
 	for began := time.Now(); time.Since(began) < dismissTimeout; time.Sleep(time.Millisecond) {
 		left, waited := 0, time.Since(began)
 		for _, c := range srv.Clients() {
 			info := c.Info()
-			if info.Command == "shutdown" && waited > 3*dismissIdleTime { // its answer is the node's end
+			// SHUTDOWN gets no reply; its connection closes when the node stops.
+			if info.Command == "shutdown" && waited > 3*dismissIdleTime {
 				continue
 			}
 			if left++; info.Blocked || waited > dismissIdleTime {
@@ -32,27 +37,29 @@ func (srv *Server) DrainClients() {
 	}
 }
 
-// dismiss closes a client's connection, unless something may have been done for it of which it has not heard.
+// closeIfIdle closes a client's connection unless a command may have taken effect whose reply the client has not
+// received.
 func (s *Session) closeIfIdle(waited time.Duration) {
 	switch b := s.blocked; {
 	case b != nil && b.block.Waiter.Claim():
 		b.cleanUp()
-	case s.input.held && s.Replies.len() == 0: // by CLIENT PAUSE
+	case s.input.held && s.Replies.len() == 0: // held by CLIENT PAUSE
 	case s.Conn.Paused(), waited <= dismissIdleTime, s.tx.inProgress() && waited <= 2*dismissIdleTime:
 		return
 	}
 	s.Conn.CloseAfterReply()
 }
 
-// closeWithReply ends the connection of a client that Dismiss wants to go, with the replies that it is about to get.
+// closeIfDone closes the connection after its current replies, if the client has no pending command or open
+// transaction. It is used during DrainClients.
 func (s *Session) closeIfDone() {
 	if !s.Conn.Paused() && s.Replies.len() == 0 && !s.tx.inProgress() {
 		s.Conn.CloseAfterReply()
 	}
 }
 
-// begun tells whether the client has said MULTI or WATCH.
+// inProgress reports whether the client has an open MULTI or an active WATCH.
 func (t *transaction) inProgress() bool { return t.queue != nil || len(t.watches) > 0 }
 
-// Welcome undoes Dismiss, as the node stays.
+// ResumeAccepting reverses DrainClients after a shutdown has been cancelled.
 func (srv *Server) ResumeAccepting() { srv.admission.draining.Store(false) }

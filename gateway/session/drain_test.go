@@ -9,30 +9,30 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// TestDismissedClientsPopNothing: the node may end once Dismiss has returned, so nothing may be taken for its blocked clients then.
+// The node may stop as soon as DrainClients returns, so no element may be popped for its blocked clients after that.
 func TestDrainedClientsPopNothing(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable)
 		list, blocked, other := keyAt(1, 0), tc.dial(0), tc.dial(1)
 		blocked.send(encodeCommand("BLPOP", list, "0"))
-		tc.await("a blocked client", func() bool { return tc.nodes[0].Server.Stats.Blocked.Load() == 1 })
+		tc.await("the client to block", func() bool { return tc.nodes[0].Server.Stats.Blocked.Load() == 1 })
 		tc.nodes[0].Server.DrainClients()
 		other.expect("RPUSH "+list+" a", ":1")
 		if got, err := blocked.value(); err != io.EOF {
-			t.Errorf("the blocked client gets %q, %v", got, err)
+			t.Errorf("the blocked client got %q, %v; want EOF", got, err)
 		}
 		other.expect("LPOP "+list, "$a")
 	})
 }
 
-// TestDismissWaitsForReplies: a command takes longer than clients are given who say nothing. It is answered before the node ends.
+// DrainClients waits for the reply to a command that takes longer than the grace period for idle clients.
 func TestDrainClientsWaitsForReplies(t *testing.T) {
 	tc := newTestCluster(t, 2, false)
 	slow, quiet, busy := tc.dial(0), tc.dial(0), make(chan struct{})
 	quiet.expect("MULTI", "+OK")
 	tc.nodes[1].Node.Env.Shards[1].Send(shard.Func(func(*engine.Engine) {
 		close(busy)
-		_, _ = quiet.value() // until it is closed
+		_, _ = quiet.value() // blocks until the connection is closed
 		time.Sleep(200 * time.Millisecond)
 	}))
 	<-busy
@@ -40,6 +40,6 @@ func TestDrainClientsWaitsForReplies(t *testing.T) {
 	tc.nodes[0].Server.DrainClients()
 	tc.stop(0)
 	if got, err := slow.value(); got != ":1" {
-		t.Errorf("the client gets %q, %v", got, err)
+		t.Errorf("the client got %q, %v; want :1", got, err)
 	}
 }

@@ -14,48 +14,48 @@ import (
 )
 
 const (
-	errFenced            reply.Error = "CLUSTERDOWN This node has lost touch with most of the cluster and must not serve"
-	errNodeDown          reply.Error = "CLUSTERDOWN The node that has the key is down"
-	errNodeDownPersisted reply.Error = "CLUSTERDOWN The node that has the key is down: it is served again when that node is back, which has it on its disk"
-	errNodeUnreachable   reply.Error = "CLUSTERDOWN The node that has the key cannot be reached, or takes too long to take over the key; nothing was done"
-	errOutcomeUnknown    reply.Error = "UNKNOWN The connection to the node that has the key broke; it is unknown whether the command was carried out"
+	errFenced            reply.Error = "CLUSTERDOWN This node has lost quorum"
+	errNodeDown          reply.Error = "CLUSTERDOWN The primary for this key is down"
+	errNodeDownPersisted reply.Error = "CLUSTERDOWN The primary for this key is down; the key is on its disk and will be available when that node restarts"
+	errNodeUnreachable   reply.Error = "CLUSTERDOWN The primary for this key is unreachable or failover is taking too long; the command had no effect"
+	errOutcomeUnknown    reply.Error = "UNKNOWN Lost the connection to the primary for this key; the command may or may not have been executed"
 )
 
-// A command that cannot be sent, or is refused because its shard has moved, is retried for routePatience:
-// long enough for the last step of a move, to dial a stream, and for a copy to take over from a node that is down.
+// A command that cannot be sent, or that is refused because its shard has moved, is retried for routeTimeout. That is
+// long enough to finish the last step of a move, to dial a peer, or to promote a replica after a node fails.
 const (
 	routeTimeout  = 5 * time.Second
 	minRetryDelay = time.Millisecond
 	maxRetryDelay = 50 * time.Millisecond
 )
 
-// keyCommand is a command on one key.
+// keyCommand is a single-key command.
 type keyCommand struct {
 	cmd  *command.Info
 	db   int
 	slot uint16
 	args [][]byte
-	// client is who sends it, if its shard needs to know that.
+	// client identifies the sender. It is set only if the shard needs it.
 	client engine.Client
 }
 
-// retry is a command that waits to be sent again. It owns its memory.
+// retry is a command that is waiting to be resent. It owns its memory.
 type retry struct {
 	keyCommand
 	ticket uint64
 }
 
-// retries are the commands of a session that wait to be sent again; nil: there are none.
+// retryQueue holds the commands of a session that are waiting to be resent. A nil queue is empty.
 type retryQueue struct {
-	list      []retry       // in the order of tickets
-	due       time.Time     // of the next attempt
-	delay     time.Duration // between that and the one after it
-	scheduled bool          // retryAll will be called
+	list      []retry       // in ticket order
+	due       time.Time     // earliest time of the next attempt
+	delay     time.Duration // current backoff between attempts
+	scheduled bool          // a call to retryAll is pending
 }
 
 func (r *retryQueue) pending() bool { return r != nil && len(r.list) > 0 }
 
-// forward sends a command to the node that has its shard, unless a copy here will do.
+// forward sends a command to the primary of its shard, unless a local replica can serve it.
 func (f *inflight) forward(primary topology.MemberNumber, c keyCommand) {
 	if f.s.ReadOnly && c.cmd.Flags&command.ReadOnly != 0 && f.s.readFromReplica(c) {
 		return
@@ -70,28 +70,29 @@ func (f *inflight) forward(primary topology.MemberNumber, c keyCommand) {
 	f.retry(ticket, c)
 }
 
-// reroute retries a command whose shard has just left this node.
+// reroute retries a command whose shard has just moved away from this node.
 func (f *inflight) reroute(c keyCommand) {
 	c.args = argbuf.Clone(c.args)
 	f.retry(f.begin(f.s.last), c)
 }
 
-// request sends a command to a shard on another node. It is false if there is no stream, or the node is too
-// slow.
+// send sends a command to a shard on another node. It returns false if there is no connection to that node or the node
+// is too slow.
 func (f *inflight) send(to *topology.Assignment, c *keyCommand, ticket uint64) bool {
 	w, conn := f.s.w, f.s.Conn
 	w.remote = wire.Request{Cmd: c.cmd, DB: c.db, Proto: conn.W.Proto, Slot: c.slot, Args: c.args, Epoch: to.Epoch, Client: c.client}
 	a := f.s.Replies.find(ticket)
 	f.setFlowControl(&w.remote, a)
 	ok := w.loop.Forward(to.Primary, &w.remote, conn, f, ticket)
-	w.remote.Args = nil // they are the connection's
+	w.remote.Args = nil // the arguments belong to the connection's input buffer
 	if ok {
 		f.markSent(a)
 	}
 	return ok
 }
 
-// departed notes that a command was sent to its shard, returned that it was answered or refused.
+// markSent records that a command has been sent to its shard. markReturned records that it has been answered or
+// refused.
 func (f *inflight) markSent(a *pendingReply) {
 	a.sent = true
 	f.sent++
@@ -115,14 +116,14 @@ func (f *inflight) Refused(ticket uint64, request []byte) {
 	f.s.poster.runGuarded(func() {
 		var r wire.Request
 		if err := wire.ParseRequest(append([]byte(nil), request...), f.s.Server.Table, &r); err != nil {
-			f.fail(ticket, errNodeUnreachable) // the peer has not returned what it was sent
+			f.fail(ticket, errNodeUnreachable) // the peer did not echo the request intact
 			return
 		}
 		f.retry(ticket, keyCommand{r.Cmd, r.DB, r.Slot, r.Args, r.Client})
 	})
 }
 
-// Unknown implements peer.Asker. A command that only reads has certainly changed nothing, and can be sent again.
+// Unknown implements peer.ReplyHandler. A read-only command cannot have changed anything, so it may be resent.
 func (f *inflight) Unknown(ticket uint64, request []byte) {
 	a := f.s.Replies.find(ticket)
 	if reads := a != nil && a.info.CannotWrite(); reads && len(request) > 0 && a.startProbation() {
@@ -135,9 +136,10 @@ func (f *inflight) Unknown(ticket uint64, request []byte) {
 	f.s.poster.runGuarded(func() { f.fail(ticket, errOutcomeUnknown) })
 }
 
-// startProbation reports whether a read may be sent again after the connection to its node broke, and restricts it if so.
-// The read may be what brought the node down, and must not do the same to the promoted replica. So it is sent again
-// only once, under the limits of engine.Probation, and not at all if it is a script, whose cost those do not bound.
+// startProbation reports whether a read may be resent after the connection to its node broke, and restricts the read if
+// so. The read itself may have crashed the node, and must not do the same to the promoted replica. It is therefore
+// resent only once, under the limits of engine.Probation. A script is never resent, because those limits do not bound
+// its cost.
 func (a *pendingReply) startProbation() bool {
 	if a.allowance == engine.Probation || a.info.Flags&command.NoScript != 0 {
 		return false
@@ -146,7 +148,7 @@ func (a *pendingReply) startProbation() bool {
 	return true
 }
 
-// retry queues a command, which owns its memory, to be sent again.
+// retry queues a command to be resent. The command must own its memory.
 func (f *inflight) retry(ticket uint64, c keyCommand) {
 	a := f.s.Replies.find(ticket)
 	if a == nil || f.s.poster.closed.Load() {
@@ -172,8 +174,8 @@ func (f *inflight) retry(ticket uint64, c keyCommand) {
 	f.scheduleRetry()
 }
 
-// schedule schedules the next attempt, if one is due. It waits until no command is with its shard any more: one
-// of them may be refused too, and must be sent again before the later ones.
+// scheduleRetry schedules the next attempt if there are commands to resend. It waits until no sent command is
+// outstanding, because one of those may also be refused and would have to be resent before the later ones.
 func (f *inflight) scheduleRetry() {
 	r := f.retries
 	if !r.pending() || f.sent > 0 || r.scheduled {
@@ -187,7 +189,8 @@ func (f *inflight) scheduleRetry() {
 	}
 }
 
-// retryAll sends the queued commands again, all by the same directory, until one cannot be sent.
+// retryAll resends the queued commands in order, using a single topology snapshot, and stops at the first one that
+// cannot be sent yet.
 func (f *inflight) retryAll() {
 	r := f.retries
 	r.scheduled = false
@@ -224,7 +227,7 @@ func (f *inflight) retryAll() {
 	f.scheduleRetry()
 }
 
-// resend sends a command to its shard. If it is not sent, why is the error that the client gets, or empty if the
+// resend sends a command to its shard. If the command is not sent, reason is the error for the client, or "" if the
 // command can be retried.
 func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 	if r.cmd.Route != command.RouteSingle {
@@ -237,7 +240,7 @@ func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 	now, remote := w.clock(), assigned.Primary != f.topo.Self
 	switch {
 	case remote && srv.isDown(f.topo, assigned.Primary):
-		if f.topo.CanFailOver(assigned.Primary) { // its copy will take over
+		if f.topo.CanFailOver(assigned.Primary) { // a replica will be promoted
 			return "", false
 		}
 		if m := f.topo.Member(assigned.Primary); m != nil && m.DiskID != 0 {
@@ -248,7 +251,8 @@ func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 		return saga.ErrUnsupported, false
 	case srv.Env.ScriptTracker.Busy() && r.cmd.Flags&command.AllowBusy == 0:
 		return srv.Env.ScriptTracker.BusyWith().BusyError(), false
-	case remote && srv.PeerNet.UnreachableMillis(assigned.Primary) >= routeTimeout.Milliseconds(): // it is up, and only the way to it is cut
+	case remote && srv.PeerNet.UnreachableMillis(assigned.Primary) >= routeTimeout.Milliseconds():
+		// The node is up, but partitioned from this one.
 		return errNodeUnreachable, false
 	case remote:
 		return "", f.send(assigned, &r.keyCommand, r.ticket)
@@ -266,8 +270,8 @@ func (f *inflight) resend(r *retry) (reason reply.Error, sent bool) {
 	return "", true
 }
 
-// down tells whether a member of d does not answer. It is true, too, for one that has left the cluster since:
-// its shards have moved.
+// isDown reports whether a member of d is down or suspected. It also returns true for a node that has left the cluster,
+// whose shards have moved.
 func (srv *Server) isDown(d *topology.Topology, number topology.MemberNumber) bool {
 	m := d.Member(number)
 	return m == nil || m.State == topology.Down || srv.PeerNet.Suspected(number)

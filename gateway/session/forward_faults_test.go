@@ -14,10 +14,9 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Shards change hands while clients write, and nodes learn of it one after the other,
-// in any order: every command is carried out once, in the order of its client's, and
-// none fails. A shard is empty after each change, as the process that had it before
-// counts as gone.
+// Shards move while clients write, and the nodes learn of each move in random order. Every command must succeed and
+// execute exactly once, in its client's order. A shard is empty after each move, because its previous primary is
+// treated as lost.
 func TestWritersWhileShardsMove(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -40,15 +39,15 @@ func TestWritersWhileShardsMove(t *testing.T) {
 		}
 		stop.Store(true)
 		writing.Wait()
-		t.Logf("%d commands, %d moves, %d keys were lost on purpose", commands.Load(), moves, empties.Load())
-		// Each of six writers has two keys a shard.
+		t.Logf("%d commands, %d moves, %d keys deliberately lost", commands.Load(), moves, empties.Load())
+		// Each of the six writers has two keys per shard.
 		if limit := int64(moves)*6*2 + 6*2*testShards; empties.Load() > limit || commands.Load() == 0 {
 			t.Errorf("%d keys were empty after %d moves and %d commands", empties.Load(), moves, commands.Load())
 		}
 	})
 }
 
-// move gives a shard to another node. The one that has it learns of it first.
+// move reassigns a random shard to another node. The current primary learns of the change first.
 func (tc *testCluster) move(r *rand.Rand) {
 	index := r.IntN(testShards)
 	from := int(tc.topo.Assignments[index].Primary) - 1
@@ -67,8 +66,8 @@ func (tc *testCluster) move(r *rand.Rand) {
 	}
 }
 
-// successors pipelines SET key n GET with growing n until it is to stop: each must
-// answer the n before, or nothing where the key's shard has changed hands.
+// writeSequences pipelines SET key n GET with increasing n until stop is set. Each command must return the previous n,
+// or nil if the key's shard has moved.
 func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, empties int) {
 	const keys = 2 * testShards
 	var last [keys]int
@@ -103,7 +102,7 @@ func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, emp
 				empties++
 			case fmt.Sprint("$", sofar[k]-1):
 			default:
-				c.t.Errorf("client %d: SET key%d %d GET answers %.100q", writer, k, sofar[k], got)
+				c.t.Errorf("client %d: SET key%d %d GET replied %.100q", writer, k, sofar[k], got)
 				return commands, empties
 			}
 		}
@@ -111,9 +110,8 @@ func (c *rawClient) writeSequences(writer int, stop *atomic.Bool) (commands, emp
 	return commands, empties
 }
 
-// A node dies with commands under way: of a write it is said that its outcome is not
-// known, of a read that the node is down. What went to other nodes is answered, in
-// order. Once the directory has it that the node is down, that is said at once.
+// When a node fails with commands in flight, writes get an UNKNOWN error and reads get CLUSTERDOWN. Commands for other
+// nodes are answered in order. Once the topology marks the node as down, commands for it fail immediately.
 func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -128,16 +126,16 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 			waiting(3)
 			go func() { defer close(stopped); tc.stop(1) }()
 			for _, want := range []string{
-				"-UNKNOWN The connection to the node that has the key broke; it is unknown whether the command was carried out", "+OK",
-				"-CLUSTERDOWN The node that has the key is down", "+OK", "-UNKNOWN", "$x",
+				"-UNKNOWN Lost the connection to the primary for this key; the command may or may not have been executed", "+OK",
+				"-CLUSTERDOWN The primary for this key is down", "+OK", "-UNKNOWN", "$x",
 			} {
 				if got := c.read(); !strings.HasPrefix(got, want) {
-					t.Errorf("%q, want %q", got, want)
+					t.Errorf("got %q, want prefix %q", got, want)
 				}
 			}
 		})
 		<-stopped
-		// Before anybody says that it is down it is waited for.
+		// Until the node is marked as down, commands for it are retried.
 		c.send(encodeCommand("SET", dead, "y"))
 		c.send(encodeCommand("GET", remoteKey))
 		later.send(encodeCommand("GET", dead))
@@ -146,24 +144,24 @@ func TestNodeFailsWithCommandsInFlight(t *testing.T) {
 		tc.applyTopology(2)
 		for _, want := range []string{"-CLUSTERDOWN", "$x"} {
 			if got := c.read(); !strings.HasPrefix(got, want) {
-				t.Errorf("%q, want %q", got, want)
+				t.Errorf("got %q, want prefix %q", got, want)
 			}
 		}
 		if got := later.read(); !strings.HasPrefix(got, "-CLUSTERDOWN") {
-			t.Errorf("a read is answered %q", got)
+			t.Errorf("a read replied %q, want CLUSTERDOWN", got)
 		}
 		began := time.Now()
 		for range 10 {
-			c.expect("GET "+dead, "-CLUSTERDOWN The node that has the key is down", "GET "+localKey, "$x")
+			c.expect("GET "+dead, "-CLUSTERDOWN The primary for this key is down", "GET "+localKey, "$x")
 		}
 		if took := time.Since(began); took > testTimeout/2 {
-			t.Errorf("it took %v", took)
+			t.Errorf("commands for a node that is down took %v to fail", took)
 		}
 	})
 }
 
-// What a node has whose log is copied is waited for, in order, until the copy has taken over. Nobody is told that
-// the node is down. Who was blocked on its keys goes on to wait there.
+// Commands for a failed node that has a replica wait, in order, for the failover instead of failing with CLUSTERDOWN.
+// Clients blocked on its keys keep waiting on the new primary.
 func TestCommandsWaitForFailover(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -176,13 +174,13 @@ func TestCommandsWaitForFailover(t *testing.T) {
 		lost, list, localKey := keyAt(1, 1), keyAt(1, 2), keyAt(0, 1)
 		c, blocked := tc.dial(0), tc.dial(0)
 		blocked.send(encodeCommand("BLPOP", list, "0"))
-		tc.await("the blocked client", func() bool { return c.info("blocked_clients") == "1" })
+		tc.await("the client to block", func() bool { return c.info("blocked_clients") == "1" })
 		reader, stopped := tc.dial(0), make(chan struct{})
 		tc.withLockedShard(1, 1, func(waiting func(int)) {
 			reader.send(slices.Concat(encodeCommand("GET", lost), encodeCommand("SET", lost, "unknown"), encodeCommand("GET", localKey), encodeCommand("GET", lost)))
 			waiting(3)
 			go func() { defer close(stopped); tc.stop(1) }()
-			tc.await("the end of the stream", func() bool { return !tc.nodes[0].Connected(2) })
+			tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
 		})
 		<-stopped
 		c.send(slices.Concat(encodeCommand("SET", lost, "x"), encodeCommand("GET", localKey), encodeCommand("GET", lost)))
@@ -205,26 +203,26 @@ func TestCommandsWaitForFailover(t *testing.T) {
 				t.Errorf("reply %d is %q, want %q", i, got, want)
 			}
 		}
-		// What was under way, and only reads, was asked again, unless it might see what came later.
+		// A read that was in flight is resent, unless it could observe a later write.
 		for i, want := range []string{"-CLUSTERDOWN", "-UNKNOWN", "nil", ""} {
 			if got := reader.read(); !strings.HasPrefix(got, want) {
-				t.Errorf("reply %d to who had asked before is %q, want %q", i, got, want)
+				t.Errorf("reply %d to the in-flight commands is %q, want %q", i, got, want)
 			}
 		}
 		c.expect("RPUSH "+list+" y", ":1")
 		if got := blocked.read(); got != "*[$"+list+" $y]" {
-			t.Errorf("the blocked client is answered %q", got)
+			t.Errorf("the blocked client got %q", got)
 		}
 	})
 }
 
-// A node that has handed over its shards and leaves answers what it was asked before:
-// nobody is told that an outcome is unknown, or a node down.
+// A node that hands off its shards and leaves still answers the commands that it has received. No client gets an
+// UNKNOWN or CLUSTERDOWN error.
 func TestNodeLeavesWithCommandsInFlight(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
 		c := tc.dial(0)
-		key, other := keyAt(1, 1), keyAt(4, 1) // at the node that leaves
+		key, other := keyAt(1, 1), keyAt(4, 1) // both are on the departing node
 		tc.withLockedShard(1, 1, func(waiting func(int)) {
 			c.send(slices.Concat(encodeCommand("SET", key, "x"), encodeCommand("GET", key), encodeCommand("SET", other, "x")))
 			waiting(1)
@@ -245,46 +243,46 @@ func TestNodeLeavesWithCommandsInFlight(t *testing.T) {
 				t.Errorf("reply %d is %q, want %q", i, got, want)
 			}
 		}
-		c.expect("GET "+key, "nil") // which the new owner has
-		tc.await("the end of the streams", func() bool { return !tc.nodes[0].Connected(2) })
+		c.expect("GET "+key, "nil") // the shard is empty on its new primary
+		tc.await("the peer connections to close", func() bool { return !tc.nodes[0].Connected(2) })
 	})
 }
 
-// A shard that nobody opens is waited for, but not for ever, and nothing was done.
+// A command for a shard that no node has opened is retried until it times out, and is not executed.
 func TestCommandForUnopenedShardTimesOut(t *testing.T) {
 	t.Parallel()
 	tc := newTestCluster(t, 3, false)
 	c := tc.dial(0)
 	lost, localKey := keyAt(1, 1), keyAt(0, 1)
-	// Node 1 takes it that the shard is at node 2 under a newer epoch.
+	// Only node 1 learns that the shard has a newer epoch on node 2.
 	tc.change(func(d *topology.Topology) { d.Assignments[1].Epoch = 9 })
 	tc.applyTopology(0)
 	began := time.Now()
 	c.expect("SET "+localKey+" x", "+OK")
 	c.send(encodeCommand("SET", lost, "x"))
 	c.send(encodeCommand("GET", localKey))
-	for _, want := range []string{"-CLUSTERDOWN The node that has the key cannot be reached", "$x"} {
+	for _, want := range []string{"-CLUSTERDOWN The primary for this key is unreachable", "$x"} {
 		if got := c.read(); !strings.HasPrefix(got, want) {
-			t.Errorf("%q, want %q", got, want)
+			t.Errorf("got %q, want prefix %q", got, want)
 		}
 	}
 	if took := time.Since(began); took < 2*time.Second {
-		t.Errorf("given up after %v", took)
+		t.Errorf("the command failed after only %v", took)
 	}
 	if got := tc.dial(1).do("GET", lost); got != "nil" {
-		t.Errorf("it was carried out all the same: %q", got)
+		t.Errorf("the failed command was executed: %q", got)
 	}
 	c.send(encodeCommand("SET", lost, "x"))
 	time.Sleep(20 * time.Millisecond)
 	tc.applyTopology(1)
 	tc.applyTopology(2)
 	if got := c.read(); got != "+OK" {
-		t.Errorf("once the shard is there: %q", got)
+		t.Errorf("after the shard was opened: got %q, want +OK", got)
 	}
 }
 
-// Streams break again and again under writers: what is not known is said to be, and
-// nothing is carried out twice.
+// Peer connections break repeatedly while clients write. Uncertain outcomes are reported as UNKNOWN, and no command
+// executes twice.
 func TestNoCommandExecutesTwice(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -315,7 +313,7 @@ func TestNoCommandExecutesTwice(t *testing.T) {
 							counts[writer][k].acknowledged++
 						case strings.HasPrefix(got, "-UNKNOWN"):
 							counts[writer][k].unknown++
-						case strings.HasPrefix(got, "-CLUSTERDOWN"): // nothing was done
+						case strings.HasPrefix(got, "-CLUSTERDOWN"): // the command was not executed
 						default:
 							t.Error(got)
 						}
@@ -336,14 +334,14 @@ func TestNoCommandExecutesTwice(t *testing.T) {
 			c := tc.dial((writer + 1) % 3)
 			for k, n := range counts[writer] {
 				var got string
-				tc.await("the streams", func() bool { got = c.do("GET", k); return got[0] != '-' })
+				tc.await("the peer connections to recover", func() bool { got = c.do("GET", k); return got[0] != '-' })
 				done, err := strconv.Atoi(strings.TrimPrefix(strings.Replace(got, "nil", "$0", 1), "$"))
 				if err != nil || done < n.acknowledged || done > n.acknowledged+n.unknown {
-					t.Errorf("%s is %s after %d acknowledged and %d unknown", k, got, n.acknowledged, n.unknown)
+					t.Errorf("%s is %s after %d acknowledged and %d unknown increments", k, got, n.acknowledged, n.unknown)
 				}
 				unknown += n.unknown
 			}
 		}
-		t.Logf("%d of unknown outcome", unknown)
+		t.Logf("%d commands had an unknown outcome", unknown)
 	})
 }

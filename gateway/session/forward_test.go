@@ -14,8 +14,7 @@ import (
 	"time"
 )
 
-// A long pipeline of commands that are carried out here, elsewhere, on several nodes,
-// by the connection, or not at all, is answered in its order.
+// A long pipeline that mixes local, forwarded, multi-node, connection-level and rejected commands is answered in order.
 func TestPipelinesKeepTheirOrder(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -27,8 +26,8 @@ func TestPipelinesKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// mixedPipeline sends n commands at once on keys of its own. It computes their
-// replies as a map would give them.
+// mixedPipeline sends a pipeline of up to n commands on keys that no other client uses, and checks the replies against
+// a model.
 func mixedPipeline(c *rawClient, seed, n int) {
 	r := rand.New(rand.NewPCG(uint64(seed), 1))
 	counters := map[string]int{}
@@ -83,7 +82,8 @@ func mixedPipeline(c *rawClient, seed, n int) {
 	<-sent
 }
 
-// busy keeps a shard from running until the end of f, once a request waits there.
+// withLockedShard holds a shard's mailbox lock while f runs. f can call waiting to wait until n requests are queued on
+// the shard.
 func (tc *testCluster) withLockedShard(i, index int, f func(waiting func(n int))) {
 	h := tc.nodes[i].Node.Env.Shards[index]
 	for !h.Mailbox.TryLock() {
@@ -91,11 +91,11 @@ func (tc *testCluster) withLockedShard(i, index int, f func(waiting func(n int))
 	}
 	defer h.Mailbox.Unlock()
 	f(func(n int) {
-		tc.await("requests at the busy shard", func() bool { return h.Mailbox.UserMessageCount() >= n })
+		tc.await("requests to queue on the locked shard", func() bool { return h.Mailbox.UserMessageCount() >= n })
 	})
 }
 
-// What is quick waits for what is slow, wherever that is.
+// The replies to fast commands wait for the reply to an earlier slow command, on whichever node that runs.
 func TestFastRepliesWaitForEarlierSlowReply(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -112,19 +112,19 @@ func TestFastRepliesWaitForEarlierSlowReply(t *testing.T) {
 					t.Fatal(err)
 				}
 				if b, err := c.in.Peek(1); err == nil {
-					t.Fatalf("answered %q before its turn", b)
+					t.Fatalf("got reply %q before the reply to an earlier command", b)
 				}
 			})
 			for _, want := range []string{"+OK", "+OK", "+OK", "nil", ":4", "+PONG", "$slow"} {
 				if got := c.read(); got != want {
-					t.Fatalf("slow at node %d: %q, want %q", slowNode+1, got, want)
+					t.Fatalf("slow command on node %d: got %q, want %q", slowNode+1, got, want)
 				}
 			}
 		}
 	})
 }
 
-// CLIENT REPLY is obeyed by commands that are carried out elsewhere.
+// CLIENT REPLY also applies to forwarded commands.
 func TestClientReplyAndForwarding(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -153,7 +153,7 @@ func TestClientReplyAndForwarding(t *testing.T) {
 	})
 }
 
-// A client that has said its last gets all replies before its connection ends.
+// A client that has closed its write side receives all replies before the connection closes.
 func TestHalfClosedClients(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 3, portable)
@@ -174,7 +174,7 @@ func TestHalfClosedClients(t *testing.T) {
 				}
 			}
 			if b, err := io.ReadAll(c.in); len(b) > 0 || err != nil {
-				t.Fatalf("then %q, %v", b, err)
+				t.Fatalf("after the last reply: got %q, %v", b, err)
 			}
 		}
 	})
@@ -233,15 +233,15 @@ func TestRESP3AcrossNodes(t *testing.T) {
 				"SMEMBERS "+k, "~[$m]",
 			)
 			old := tc.dial(i)
-			old.expect("SMEMBERS "+k, "*[$m]") // another client of the same loop and stream
+			old.expect("SMEMBERS "+k, "*[$m]") // a RESP2 client that shares the event loop and peer connection
 		}
 	}
 }
 
-// read3 tells what DEL will answer.
+// predictDel returns the reply that DEL will give for a key.
 func (c *rawClient) predictDel(key string) string { return c.do("EXISTS", key) }
 
-// Errors of forwarded commands count at the node of the client, as its own do.
+// Errors from forwarded commands are counted on the client's node, like errors from local commands.
 func TestForwardedErrorsAreCounted(t *testing.T) {
 	tc := newTestCluster(t, 3, false)
 	c := tc.dial(0)
@@ -265,8 +265,8 @@ func TestForwardedErrorsAreCounted(t *testing.T) {
 	}
 }
 
-// CLIENT LIST shows its own client with the input that it came in, though it is
-// answered when the other nodes have told of theirs.
+// CLIENT LIST reports the calling client's input as it was when the command arrived, even though the reply waits for
+// other nodes.
 func TestClientListShowsItsOwnInput(t *testing.T) {
 	for _, nodes := range []int{1, 2} {
 		c := newTestCluster(t, nodes, false).dial(0)
@@ -276,7 +276,7 @@ func TestClientListShowsItsOwnInput(t *testing.T) {
 	}
 }
 
-// Blocked clients, transactions and single commands take turns on one connection.
+// Blocking commands, transactions and forwarded commands can be interleaved on one connection.
 func TestForwardingBetweenOtherCommands(t *testing.T) {
 	tc := newTestCluster(t, 3, false)
 	c := tc.dial(0)
@@ -307,7 +307,7 @@ func TestForwardingBetweenOtherCommands(t *testing.T) {
 	}
 }
 
-// next is what INCR will answer.
+// predictIncr returns the reply that INCR will give for a key.
 func (c *rawClient) predictIncr(key string) string {
 	n, _ := strconv.Atoi(strings.TrimPrefix(c.do("GET", key), "$"))
 	return fmt.Sprint(":", n+1)
@@ -321,10 +321,10 @@ func mallocs(f func()) int {
 	return int(after.Mallocs - before.Mallocs)
 }
 
-// In steady state forwarding a command allocates nothing, on neither side.
+// In steady state, forwarding a command does not allocate on either node.
 func TestForwardingDoesNotAllocate(t *testing.T) {
 	if os.Getenv("TROUPE_TEST_LOG_DELAY") != "" {
-		t.Skip("a log takes memory")
+		t.Skip("the delayed log allocates")
 	}
 	tc := newTestCluster(t, 2, false)
 	for name, list := range map[string][]string{"GET": {"GET", keyAt(1, 1)}, "SET": {"SET", keyAt(1, 1), "value"}} {
@@ -350,16 +350,16 @@ func TestForwardingDoesNotAllocate(t *testing.T) {
 				once()
 			}
 		})
-		// What the nodes do unasked allocates too.
+		// The nodes' background work also allocates, so measure it as a baseline.
 		took := time.Since(began)
 		idle := mallocs(func() { time.Sleep(took) })
 		if busy > idle+count/3 {
-			t.Errorf("%s: %d allocations in %d commands, %d without", name, busy, count, idle)
+			t.Errorf("%s: %d allocations for %d commands, %d when idle", name, busy, count, idle)
 		}
 	}
 }
 
-// A call on keys of several nodes that ends at once, as it is refused, is answered before the commands behind it.
+// A multi-node call that is rejected immediately is answered before the commands that follow it.
 func TestRejectedCallRepliesInOrder(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		c := newTestCluster(t, 3, portable).dial(0)
@@ -369,7 +369,7 @@ func TestRejectedCallRepliesInOrder(t *testing.T) {
 			"CLIENT REPLY SKIP", "", "BITOP NOT "+keys, "", "GET "+keyAt(0, 1), "nil", "BITOP NOT "+keys, refused, "GET "+keyAt(1, 1), "nil")
 		c.send(slices.Concat(encodeCommand(strings.Fields("BITOP NOT "+keys)...), []byte("*x\r\n")))
 		if got := c.read(); got != refused {
-			t.Errorf("%q before a protocol error", got)
+			t.Errorf("got %q as the reply before a protocol error", got)
 		}
 	})
 }

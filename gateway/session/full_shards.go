@@ -8,11 +8,12 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// A shard that has reached data.Capacity refuses single-key writes by itself. The steps of a transaction cannot fail in
-// that way, so a gateway must refuse the whole transaction before it begins. Every node therefore knows which shards of
-// the cluster are full. That knowledge is a tick old, which the reserve above data.Capacity allows for.
+// A shard that has reached data.Capacity rejects single-key writes on its own. The steps of a transaction cannot fail
+// in that way, so the gateway must reject the whole transaction before it starts. Every node therefore tracks which
+// shards in the cluster are full. This information can be one tick old, which the reserve above data.Capacity allows
+// for.
 
-// fullShards is what the nodes of the cluster, including this one, have reported about their shards.
+// fullShards holds the latest report of full shards from each node, including this one.
 type fullShards struct {
 	mu      sync.Mutex
 	reports map[topology.MemberNumber]fullShardsReport
@@ -20,11 +21,11 @@ type fullShards struct {
 
 type fullShardsReport struct {
 	shards  []int
-	expires int64 // the Unix time in milliseconds at which the report expires
+	expires int64 // expiry time in Unix milliseconds
 }
 
-// NoteFullShards records which of a node's shards are full, and updates Limits.FullShards. A report expires unless it is
-// repeated, because its node may have failed. It may be called from any goroutine.
+// ReportFullShards records which of a node's shards are full, and updates Limits.FullShards. A report expires unless it
+// is repeated, because its node may have failed. It may be called from any goroutine.
 func (srv *Server) ReportFullShards(node topology.MemberNumber, shards []int) {
 	f, now := &srv.admission.fullShards, time.Now().UnixMilli()
 	f.mu.Lock()

@@ -10,24 +10,25 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// handovers are the blocked clients of this node that a shard has given a key, so that their commands run again as sagas.
-// Who has made the key ready gets its reply after that, and so finds done whatever follows from its command, as in Redis.
+// handoffs tracks the blocked clients of this node to which a shard has handed a ready key, and whose commands are
+// being rerun as sagas. The client that made the key ready receives its reply only after those sagas end. As in Redis,
+// it therefore observes all the consequences of its command.
 type handoffs struct {
 	started atomic.Uint64
 
 	mu      sync.Mutex
-	active  []uint64 // numbers of those that have not ended
+	active  []uint64 // sequence numbers of the unfinished handoffs
 	waiting []handoffWaiter
 }
 
-// aftermath is a reply that waits for handovers.
+// handoffWaiter is a reply that is waiting for handoffs to finish.
 type handoffWaiter struct {
-	upTo     uint64 // the last of those that it waits for
-	followUp bool   // and then for those which these have led to
+	upTo     uint64 // the last handoff to wait for
+	followUp bool   // afterwards, also wait for the handoffs that those have triggered
 	f        func()
 }
 
-// begin notes a handover, and returns its number.
+// begin registers a handoff and returns its sequence number.
 func (h *handoffs) begin() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -36,7 +37,7 @@ func (h *handoffs) begin() uint64 {
 	return n
 }
 
-// end notes that the client was served, or waits again.
+// end records that the client of a handoff has been served or has blocked again.
 func (h *handoffs) end(n uint64) {
 	h.mu.Lock()
 	h.active = slices.DeleteFunc(h.active, func(o uint64) bool { return o == n })
@@ -47,8 +48,8 @@ func (h *handoffs) end(n uint64) {
 	}
 }
 
-// after calls f once all handovers have ended that have begun, and then those that had begun by that time. Later ones are
-// not waited for: there may always be some.
+// after calls f once the handoffs that have already started have ended, along with any that started in the meantime. It
+// does not wait for later ones, because there may never be a time without handoffs.
 func (h *handoffs) after(f func()) {
 	h.mu.Lock()
 	h.waiting = append(h.waiting, handoffWaiter{upTo: h.started.Load(), followUp: true, f: f})
@@ -59,7 +60,7 @@ func (h *handoffs) after(f func()) {
 	}
 }
 
-// due takes out what has waited long enough.
+// takeReady removes the waiters whose handoffs have ended and returns their callbacks.
 func (h *handoffs) takeReady() (due []func()) {
 	ended := func(w *handoffWaiter) bool { return len(h.active) == 0 || slices.Min(h.active) > w.upTo }
 	h.waiting = slices.DeleteFunc(h.waiting, func(w handoffWaiter) bool {
@@ -80,7 +81,7 @@ func (h *handoffs) takeReady() (due []func()) {
 	return due
 }
 
-// behind calls f once a shard has done what it was told so far: at once if it is idle.
+// afterQueued calls f once a shard has processed the messages sent to it so far, or immediately if the shard is idle.
 func afterQueued(h *shard.Handle, f func()) {
 	if !h.Mailbox.TryLock() {
 		h.Send(shard.Func(func(*engine.Engine) { f() }))
@@ -90,7 +91,8 @@ func afterQueued(h *shard.Handle, f func()) {
 	f()
 }
 
-// followed keeps back the reply of a command that has run at once, from start on, until clients that it has woken are served.
+// deferReplyForHandoffs holds back the reply of a command that ran inline, which begins at offset start, until the
+// clients that it woke have been served.
 func (r *router) deferReplyForHandoffs(info *command.Info, start int) {
 	s := r.s
 	out := s.Replies.out()

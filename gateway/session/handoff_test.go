@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Who pushes an element for which a client waits finds it where that client has moved it.
+// After a push wakes a client that is blocked in BLMOVE, the pusher's next command sees the element at its destination.
 func TestWokenClientsAreServedFirst(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) { checkWokenClientsServedFirst(newTestCluster(t, 1, portable), 100) })
 }
@@ -18,20 +18,20 @@ func checkWokenClientsServedFirst(tc *testCluster, rounds int) {
 	from, to := keyAt(1, 1), keyAt(2, 1)
 	for range rounds {
 		forward.send(encodeCommand("BLMOVE", from, to, "LEFT", "RIGHT", "0"))
-		tc.await("a client that waits", func() bool { return c.info("blocked_clients") == "1" })
+		tc.await("the client to block", func() bool { return c.info("blocked_clients") == "1" })
 		c.expect("RPUSH "+from+" x", ":1", "LPOP "+to, "$x", "EXISTS "+from, ":0")
 		forward.read()
 
 		forward.send(encodeCommand("BLMOVE", from, to, "LEFT", "RIGHT", "0"))
 		back.send(encodeCommand("BLMOVE", to, from, "LEFT", "RIGHT", "0"))
-		tc.await("clients that wait for each other", func() bool { return c.info("blocked_clients") == "2" })
+		tc.await("both clients to block", func() bool { return c.info("blocked_clients") == "2" })
 		c.expect("RPUSH "+from+" y", ":1", "LPOP "+from, "$y", "EXISTS "+to, ":0")
 		forward.read()
 		back.read()
 	}
 }
 
-// The same holds if the push has to wait for its shard, or the commit of a move.
+// Woken clients are also served first when the push, or the commit of the BLMOVE, has to wait for a busy shard.
 func TestWokenClientsAreServedFirstAtBusyShards(t *testing.T) {
 	tc := newTestCluster(t, 1, false)
 	var busy sync.WaitGroup

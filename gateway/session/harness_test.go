@@ -18,27 +18,27 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// patience is how long a test waits for what must come.
+// testTimeout is how long a test waits for an expected event.
 const testTimeout = 30 * time.Second
 
-// troupe is nodes in this process that share their shards by a directory that the
-// test makes.
+// testCluster is a set of in-process nodes whose topology the test controls.
 type testCluster struct {
 	t       testing.TB
 	nodes   []*server.Gateway
 	topo    *topology.Topology
-	stopped []bool // by node: it has been stopped
+	stopped []bool // indexed by node
 }
 
 const testShards = 12
 
-// newTroupe starts n nodes. Shard i is at node i mod n.
+// newTestCluster starts n nodes. Shard i is assigned to node i mod n.
 func newTestCluster(t testing.TB, n int, portable bool) *testCluster {
 	t.Helper()
 	return newTestClusterBehind(t, n, portable, func(_, port int) int { return port })
 }
 
-// newTroupeBehind is newTroupe for nodes that advertise another peer port than the one they listen on.
+// newTestClusterBehind is like newTestCluster, but each node advertises the peer port that advertise returns instead of
+// the one that it listens on.
 func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(node, port int) int) *testCluster {
 	t.Helper()
 	tc := &testCluster{t: t, stopped: make([]bool, n), topo: &topology.Topology{
@@ -55,7 +55,7 @@ func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(nod
 		}
 		cfg := server.DefaultConfig()
 		cfg.Port, cfg.Shards, cfg.PeerListener, cfg.Logger, cfg.Portable = 0, testShards, l, slog.New(slog.DiscardHandler), portable
-		cfg.ColdKeys = -1 // so that few keys are enough for prefetching
+		cfg.ColdKeys = -1 // enables prefetching even with few keys
 		port := advertise(i, l.Addr().(*net.TCPAddr).Port)
 		g, err := server.Start(cfg)
 		if err != nil {
@@ -73,7 +73,7 @@ func newTestClusterBehind(t testing.TB, n int, portable bool, advertise func(nod
 	}
 	for _, g := range tc.nodes {
 		for _, m := range tc.topo.Members {
-			tc.await("a stream to "+m.Name, func() bool { return g.Connected(m.Number) })
+			tc.await("a peer connection to "+m.Name, func() bool { return g.Connected(m.Number) })
 		}
 	}
 	return tc
@@ -83,12 +83,12 @@ func (tc *testCluster) await(what string, ok func() bool) {
 	tc.t.Helper()
 	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			tc.t.Fatal("not in time: ", what)
+			tc.t.Fatal("timed out waiting for ", what)
 		}
 	}
 }
 
-// stop ends a node.
+// stop stops node i.
 func (tc *testCluster) stop(i int) {
 	if !tc.stopped[i] {
 		tc.stopped[i] = true
@@ -96,7 +96,7 @@ func (tc *testCluster) stop(i int) {
 	}
 }
 
-// follow tells a node of the directory.
+// applyTopology applies the current topology on node i.
 func (tc *testCluster) applyTopology(i int) {
 	if tc.stopped[i] {
 		return
@@ -106,7 +106,7 @@ func (tc *testCluster) applyTopology(i int) {
 	tc.nodes[i].ApplyTopology(&mine)
 }
 
-// change makes a newer directory, of which nobody knows yet.
+// change creates the next topology without applying it on any node.
 func (tc *testCluster) change(f func(d *topology.Topology)) {
 	next := *tc.topo
 	next.Epoch++
@@ -116,7 +116,7 @@ func (tc *testCluster) change(f func(d *topology.Topology)) {
 	tc.topo = &next
 }
 
-// settle waits until a node's shard has done what it was told.
+// settle waits until a shard on node i has processed the messages sent to it so far.
 func (tc *testCluster) settle(i, index int) {
 	done := make(chan struct{})
 	tc.nodes[i].Node.Env.Shards[index].Send(shard.Func(func(*engine.Engine) { close(done) }))
@@ -125,7 +125,7 @@ func (tc *testCluster) settle(i, index int) {
 
 var testSlots = topology.EvenSlots(testShards)
 
-// keyAt returns a key of a shard, one of many.
+// keyAt returns a key that belongs to the given shard. Different values of which yield different keys.
 func keyAt(index, which int) string {
 	for i := 0; ; i++ {
 		k := fmt.Sprintf("key%d.%d", which, i)
@@ -135,7 +135,7 @@ func keyAt(index, which int) string {
 	}
 }
 
-// rawClient is a client that sees bytes.
+// rawClient is a test client that reads RESP directly.
 type rawClient struct {
 	t testing.TB
 	*net.TCPConn
@@ -152,7 +152,7 @@ func (tc *testCluster) dial(i int) *rawClient {
 	return &rawClient{tc.t, c.(*net.TCPConn), bufio.NewReader(c)}
 }
 
-// words encodes a command.
+// encodeCommand encodes a command as a RESP array.
 func encodeCommand(list ...string) []byte {
 	out := fmt.Appendf(nil, "*%d\r\n", len(list))
 	for _, w := range list {
@@ -168,7 +168,7 @@ func (c *rawClient) send(b []byte) {
 	}
 }
 
-// read reads a reply: a type byte and text, bulks without their length, elements in
+// read reads one reply and renders it as its type byte and text. Bulk lengths are omitted, and elements are enclosed in
 // brackets.
 func (c *rawClient) read() string {
 	c.t.Helper()
@@ -223,7 +223,7 @@ func (c *rawClient) do(list ...string) string {
 	return c.read()
 }
 
-// expect sends commands at once and reads their replies.
+// expect takes pairs of command and reply. It sends the commands as one pipeline and checks the replies.
 func (c *rawClient) expect(pairs ...string) {
 	c.t.Helper()
 	var all []byte
@@ -233,15 +233,15 @@ func (c *rawClient) expect(pairs ...string) {
 	c.send(all)
 	for i := 0; i < len(pairs); i += 2 {
 		if pairs[i+1] == "" {
-			continue // is not answered
+			continue // no reply is expected
 		}
 		if got := c.read(); got != pairs[i+1] {
-			c.t.Fatalf("%s: %q, want %q", pairs[i], got, pairs[i+1])
+			c.t.Fatalf("%s: got %q, want %q", pairs[i], got, pairs[i+1])
 		}
 	}
 }
 
-// info returns a field of INFO.
+// info returns the value of an INFO field.
 func (c *rawClient) info(field string) string {
 	for _, line := range strings.Split(c.do("INFO", "everything"), "\r\n") {
 		if value, ok := strings.CutPrefix(line, field+":"); ok {

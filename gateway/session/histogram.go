@@ -9,13 +9,13 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// Histogram counts calls by how long they took, from their begin until the reply was there: in four buckets an octave, from
-// a microsecond to half a minute. So quantiles are right within about a tenth.
+// Histogram counts calls by latency, measured from the start of a command until its reply is available. It has four
+// buckets per power of two, from a microsecond to about half a minute, so quantiles are accurate to about 10%.
 type Histogram [histogramBuckets]uint64
 
 const (
-	firstOctave      = 10 // below 2^10 ns there is one bucket
-	octaves          = 25 // what takes longer than 2^35 ns, 34 s, counts as that
+	firstOctave      = 10 // a single bucket covers everything below 2^10 ns
+	octaves          = 25 // latencies above 2^35 ns (34 s) go into the last bucket
 	perOctave        = 4
 	histogramBuckets = 1 + octaves*perOctave
 )
@@ -28,7 +28,7 @@ func bucketIndex(took time.Duration) int {
 	return min(1+(octave-firstOctave)*perOctave+int(took>>(octave-2))&(perOctave-1), histogramBuckets-1)
 }
 
-// Upper returns how long the calls in a bucket took at most.
+// BucketUpperBound returns the upper latency bound of a bucket.
 func BucketUpperBound(bucket int) time.Duration {
 	if bucket == 0 {
 		return 1 << firstOctave
@@ -37,12 +37,12 @@ func BucketUpperBound(bucket int) time.Duration {
 	return time.Duration(perOctave+part+1) << (firstOctave + octave - 2)
 }
 
-// within returns a time that the calls in a bucket may have taken.
+// bucketEstimate returns a representative latency within a bucket.
 func bucketEstimate(bucket int) time.Duration {
 	return BucketUpperBound(bucket) - BucketUpperBound(bucket)/16
 }
 
-// Classes returns the counts in the classes of figures.Took.
+// Classes returns the counts regrouped into the latency classes of stats.Histogram.
 func (h *Histogram) Classes() (t stats.Histogram) {
 	for bucket, n := range h {
 		t[stats.BucketOf(bucketEstimate(bucket))] += uint32(n)
@@ -50,7 +50,7 @@ func (h *Histogram) Classes() (t stats.Histogram) {
 	return t
 }
 
-// Count returns how many calls there were.
+// Count returns the total number of calls.
 func (h *Histogram) Count() (n uint64) {
 	for _, c := range h {
 		n += c
@@ -58,8 +58,8 @@ func (h *Histogram) Count() (n uint64) {
 	return n
 }
 
-// Quantile returns how long the share q of the calls took at most, 0 if there were none. Within a bucket calls are held to be
-// spread evenly.
+// Quantile returns the latency at quantile q (0 to 1), or 0 if the histogram is empty. It assumes that calls are evenly
+// distributed within a bucket.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	all := h.Count()
 	if all == 0 {
@@ -80,7 +80,7 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	return BucketUpperBound(histogramBuckets - 1)
 }
 
-// histogram is a Histogram that loops add to.
+// atomicHistogram is a Histogram that event loops can update concurrently.
 type atomicHistogram [histogramBuckets]atomic.Uint64
 
 func (h *atomicHistogram) load() (all Histogram) {

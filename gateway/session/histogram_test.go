@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestHistogram: a duration is in the bucket that it is not above, and quantiles are in the right one.
+// Each duration falls within the bounds of its bucket, and quantiles are accurate to within one bucket.
 func TestHistogram(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var h Histogram
@@ -19,7 +19,7 @@ func TestHistogram(t *testing.T) {
 			took := time.Duration(times[i])
 			b := bucketIndex(took)
 			if took >= BucketUpperBound(b) || b > 0 && took < BucketUpperBound(b-1) {
-				t.Fatalf("%v is in bucket %d, %v to %v", took, b, BucketUpperBound(b-1), BucketUpperBound(b))
+				t.Fatalf("%v is in bucket %d, which covers %v to %v", took, b, BucketUpperBound(b-1), BucketUpperBound(b))
 			}
 			h[b]++
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// noEffects takes what shards tell, which nobody hears here.
+// noEffects discards keyspace events.
 type noEffects struct{}
 
 func (noEffects) Notify(int, engine.Class, string, []byte) {}
@@ -32,7 +32,7 @@ type client struct {
 
 func newClient(t testing.TB) *client { return newClientWithColdKeys(t, 0) }
 
-// newClientOf is newClient of a node that prefetches from so many keys on.
+// newClientWithColdKeys is like newClient, for a node that prefetches once it holds coldKeys keys.
 func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	t.Helper()
 	specs := make([]*command.Spec, len(session.Commands))
@@ -48,7 +48,7 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(node.Stop)
-	for _, shard := range node.Env.Shards { // which are busy while they start
+	for _, shard := range node.Env.Shards { // wait for the shards to finish starting
 		for !shard.Mailbox.TryLock() {
 			runtime.Gosched()
 		}
@@ -59,18 +59,18 @@ func newClientWithColdKeys(t testing.TB, coldKeys int) *client {
 	c := &client{conn: &eventloop.Conn{Remote: "127.0.0.1:1"}, server: server, worker: server.NewWorker()}
 	c.tick = func() { node.Tick(time.Now().UnixMilli(), 0) }
 	if c.session = server.Ports.Plain.Open(c.conn, c.worker); c.session == nil {
-		t.Fatalf("refused: %s", c.conn.W.Buf)
+		t.Fatalf("connection rejected: %s", c.conn.W.Buf)
 	}
 	return c
 }
 
-// run is one turn of the loop: the input is taken and its replies are returned.
+// run simulates one event loop iteration. It processes the input and returns the replies.
 func (c *client) run(in []byte) []byte {
 	c.conn.W.Buf = c.conn.W.Buf[:0]
 	for len(in) > 0 {
 		n := c.session.Data(in)
 		if n == 0 {
-			panic("no command was taken: " + string(in))
+			panic("no command was consumed: " + string(in))
 		}
 		in = in[n:]
 	}
@@ -78,7 +78,7 @@ func (c *client) run(in []byte) []byte {
 	return c.conn.W.Buf
 }
 
-// hot are the requests whose cost is guarded, with their replies.
+// hotRequests lists the performance-critical requests and their replies.
 var hotRequests = []struct {
 	name, request, reply string
 }{
@@ -109,9 +109,9 @@ func TestHotCommandsDoNotAllocate(t *testing.T) {
 	c := newClient(t)
 	for _, h := range hotRequests {
 		in := []byte(h.request)
-		c.run(in) // what is there the first time need not be made again
+		c.run(in) // warm up; the first run may allocate
 		if got := string(c.run(in)); !strings.HasPrefix(got, h.reply) {
-			t.Fatalf("%s answers %q, want %q", h.name, got, h.reply)
+			t.Fatalf("%s replied %q, want %q", h.name, got, h.reply)
 		}
 		if got := testing.AllocsPerRun(100, func() { c.run(in) }); got != 0 {
 			t.Errorf("%s allocates %v times", h.name, got)
@@ -131,7 +131,7 @@ func TestPipelinesDoNotAllocate(t *testing.T) {
 func TestArrivalsDoNotAllocate(t *testing.T) {
 	c := newClientWithColdKeys(t, -1)
 	if !c.server.Env.Cold.Load() {
-		t.Fatal("nothing is prepared for")
+		t.Fatal("prefetching is not enabled")
 	}
 	in := []byte(encode("SET key:1 value"))
 	list := []eventloop.Input{{Session: c.session, In: in}, {Session: c.session, In: []byte(encode("GET key:2"))}}
@@ -141,7 +141,7 @@ func TestArrivalsDoNotAllocate(t *testing.T) {
 	}
 	both()
 	if got := testing.AllocsPerRun(100, both); got != 0 {
-		t.Errorf("what comes from two clients allocates %v times", got)
+		t.Errorf("prefetching for two clients allocates %v times", got)
 	}
 }
 
@@ -159,13 +159,13 @@ func BenchmarkHot(b *testing.B) {
 	}
 }
 
-// openAccess has only the default user.
+// openAccess returns access settings that contain only the default user.
 func openAccess() session.Access {
 	users, _ := acl.Read(nil, acl.Stored{})
 	return session.Access{Users: users}
 }
 
-// BenchmarkUsers is what a user's rules cost a pipeline of 16 GETs.
+// BenchmarkUsers measures the cost of ACL rules on a pipeline of 16 GETs.
 func BenchmarkUsers(b *testing.B) {
 	for _, rules := range []string{"on", "-@dangerous", "-@dangerous resetkeys ~other:* ~app:*"} {
 		b.Run(rules, func(b *testing.B) {

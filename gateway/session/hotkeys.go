@@ -9,44 +9,46 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// Which keys take most time. Of quick commands a few are picked by chance, wherever they stand in a pipeline, and count
-// with what such a command takes on average; others are timed in any case, and count as they are.
+// This file finds the keys that consume the most time. Fast commands are sampled at random, regardless of their
+// position in a pipeline, and are weighted by the command's average latency. Other commands are timed anyway, so their
+// samples use the measured time.
 
-// hotKeys are what a loop has found since it told the node last.
+// hotKeySampler holds the samples that an event loop has collected since it last reported to the node.
 type hotKeySampler struct {
-	untilNextSample int    // quick commands until the next is picked
-	names           []byte // of samples, one after the other
+	untilNextSample int    // fast commands to skip before the next sample
+	names           []byte // the sampled keys, concatenated
 	samples         []keySample
-	keys            []command.KeyPos // room for those of one command
+	keys            []command.KeyPos // scratch space for the key positions of one command
 	top             stats.Top
 	lastReport      time.Time
 }
 
 type keySample struct {
-	end   int // in names
-	id    int // of the command
+	end   int // end offset of the key in names
+	id    int // command ID
 	took  time.Duration
-	calls float64 // that it stands for
+	calls float64 // number of calls that the sample represents
 }
 
 const (
-	// PickOne is of how many quick commands one is picked, on average. To find its key among those that are watched takes 50 ns.
+	// FastSampleRatio is the average number of fast commands per sample. Looking up a sampled key among the tracked
+	// keys takes about 50 ns.
 	FastSampleRatio = 64
-	// noteOne is the same of those that are timed.
+	// timedSampleRatio is the corresponding ratio for commands that are timed individually.
 	timedSampleRatio = 8
-	// tellEvery is how often a loop tells.
+	// hotKeyReportInterval is how often an event loop reports its samples to the node.
 	hotKeyReportInterval = 100 * time.Millisecond
-	// largeWord is from which size on a shard may have taken over a word.
+	// largeArgBytes is the size from which a shard may have taken ownership of an argument.
 	largeArgBytes = 1 << 10
 )
 
-// pick notes a quick command, and chooses the next.
+// sampleFast records a sample for a fast command and chooses when to take the next one.
 func (h *hotKeySampler) sampleFast(info *command.Info, args [][]byte) {
 	h.untilNextSample = 1 + rand.IntN(2*FastSampleRatio-1)
 	h.add(info, args, 0, FastSampleRatio)
 }
 
-// note notes some of the commands that have been timed.
+// sampleTimed records a sample for a timed command with probability 1/timedSampleRatio.
 func (h *hotKeySampler) sampleTimed(info *command.Info, args [][]byte, took time.Duration) {
 	if rand.IntN(timedSampleRatio) == 0 {
 		h.add(info, args, took, timedSampleRatio)
@@ -55,7 +57,7 @@ func (h *hotKeySampler) sampleTimed(info *command.Info, args [][]byte, took time
 
 func (h *hotKeySampler) add(info *command.Info, args [][]byte, took time.Duration, calls float64) {
 	at := info.KeyPos
-	if at <= 0 && len(args) <= maxFastArgs { // of several keys one stands for all, by chance
+	if at <= 0 && len(args) <= maxFastArgs { // a random key represents a multi-key command
 		if keys, err := command.Keys(info, args, h.keys[:0]); err == nil && len(keys) > 0 {
 			h.keys, at = keys, keys[rand.IntN(len(keys))].Pos
 		}
@@ -66,7 +68,7 @@ func (h *hotKeySampler) add(info *command.Info, args [][]byte, took time.Duratio
 	}
 }
 
-// weigh adds up the samples of a turn, and tells the node now and then.
+// aggregate sums the samples of an iteration, and reports the sums to the node every hotKeyReportInterval.
 func (h *hotKeySampler) aggregate(s *CommandMetrics, now time.Time) {
 	from := 0
 	for _, k := range h.samples {
@@ -89,23 +91,24 @@ func (h *hotKeySampler) aggregate(s *CommandMetrics, now time.Time) {
 	}
 }
 
-// hotSeconds is for how many seconds hot keys are remembered.
+// hotKeyHistorySeconds is how long hot keys are retained.
 const hotKeyHistorySeconds = 600
 
-// HotKeys are the keys that have taken most time of this node's clients, second by second.
+// HotKeys records, for each second, the keys on which this node's clients spent the most time.
 type HotKeys struct {
 	mu       sync.Mutex
-	top      stats.Top    // of this second
-	history  []hotSecond  // the latest last
-	tracking *HotTracking // nil: nobody has said HOTKEYS START
+	top      stats.Top    // the current second
+	history  []hotSecond  // oldest first
+	tracking *HotTracking // nil unless HOTKEYS START has been called
 }
 
 type hotSecond struct {
-	at  int64 // Unix time of its end
+	at  int64 // Unix time at which the second ended
 	top stats.Top
 }
 
-// Between returns the hot keys from one Unix time to another, the hottest first, and how many seconds a second all keys took.
+// Between returns the hot keys between two Unix times, hottest first. busy is the time spent on all keys, in seconds
+// per second.
 func (h *HotKeys) Between(from, to int64) (keys []stats.HotKey, busy float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -121,7 +124,7 @@ func (h *HotKeys) Between(from, to int64) (keys []stats.HotKey, busy float64) {
 	return sum.List(seconds), sum.Nanos() / 1e9 / max(seconds, 1)
 }
 
-// second ends a second, at a Unix time.
+// closeSecond moves the current second into the history. at is the Unix time at which it ended.
 func (h *HotKeys) closeSecond(at int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -129,20 +132,22 @@ func (h *HotKeys) closeSecond(at int64) {
 	h.top.Clear()
 }
 
-// HotTracking is the time from HOTKEYS START to STOP. It only adds up samples that are taken in any case.
+// HotTracking is a tracking period from HOTKEYS START to HOTKEYS STOP. It only accumulates samples that are collected
+// anyway.
 type HotTracking struct {
 	Began, Until time.Time
-	Count        int // of keys that are asked for
+	Count        int // number of keys to report
 	top          stats.Top
 }
 
-// Active tells whether it goes on; t may be nil.
+// Active reports whether tracking is in progress. t may be nil.
 func (t *HotTracking) Active(now time.Time) bool { return t != nil && now.Before(t.Until) }
 
-// Keys returns the keys, with Busy in seconds, and how many seconds all keys took.
+// Keys returns the hot keys, with their times in seconds, and the total seconds spent on all keys.
 func (t *HotTracking) Keys() ([]stats.HotKey, float64) { return t.top.List(1), t.top.Nanos() / 1e9 }
 
-// Track replaces the tracking, nil if there is none, by what f returns. Only f may use it.
+// UpdateTracking replaces the tracking state with the result of f. The state is nil if there is none, and must not be
+// accessed outside f.
 func (h *HotKeys) UpdateTracking(f func(*HotTracking) *HotTracking) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

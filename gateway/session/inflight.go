@@ -10,31 +10,33 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// inflight are the commands of a session that run elsewhere: on the node that has their key, at a busy shard of
-// this node, or as sagas that the session's event loop coordinates. Each has a ticket, which names its reply among
-// the session's Replies.
+// inflight tracks the commands of a session that run elsewhere: on the primary of their key, on a busy local shard, or
+// as sagas that the session's event loop coordinates. Each command has a ticket, which identifies its position in the
+// session's Replies.
 type inflight struct {
 	s *Session
-	// dir routes all of them, so that commands on one key take the same way and stay in order.
+	// topo is used to route all in-flight commands, so that commands on the same key take the same path and stay in
+	// order.
 	topo          *topology.Topology
-	keys          keySet // of all commands since none was in flight
-	sagas         int    // how many of those were sagas
-	keyspaceReads int    // how many of those were about all keys: DBSIZE and SCAN
-	// anywhere tells that they may use any key: only scripts that join the same group may begin before they have ended.
+	keys          keySet // keys of all commands started since the session last had none in flight
+	sagas         int    // how many of those commands were sagas
+	keyspaceReads int    // how many of those commands were DBSIZE or SCAN
+	// anyKey is true if an in-flight command may access any key. Until it completes, only scripts that join the same
+	// batch may start.
 	anyKey bool
 
-	sent int // how many were sent to their shards, without those in retries
-	// burst numbers the sets of requests that are in flight together, see wire.Burst.
+	sent int // commands sent to their shards, excluding those in retries
+	// burst numbers each set of requests that are in flight together. See wire.Burst.
 	burst uint64
-	// sagaBytes is the size of the replies to sagas since no command was in flight.
+	// sagaBytes is the total size of the saga replies since the session last had no command in flight.
 	sagaBytes int
 
 	retries *retryQueue
-	post    func(func()) // posts.always, as sagas are given it
+	post    func(func()) // poster.postAlways, cached for passing to sagas
 }
 
-// begin awaits the reply to a command that is sent elsewhere, and returns its ticket. If CLIENT REPLY suppresses
-// replies, the connection waits for it.
+// begin reserves a position for the reply to a command that runs elsewhere, and returns its ticket. If CLIENT REPLY is
+// suppressing replies, it pauses the connection until the command completes.
 func (f *inflight) begin(info *command.Info) (ticket uint64) {
 	r := &f.s.Replies
 	if r.len() == 0 {
@@ -49,7 +51,7 @@ func (f *inflight) begin(info *command.Info) (ticket uint64) {
 	return ticket
 }
 
-// finished takes the reply to a command, on the session's loop.
+// complete handles the reply to an in-flight command. It runs on the session's event loop.
 func (f *inflight) complete(ticket uint64, out []byte) {
 	s, r := f.s, &f.s.Replies
 	a := r.find(ticket)
@@ -91,8 +93,8 @@ func (f *inflight) fail(ticket uint64, reason reply.Error) {
 	f.complete(ticket, w.Buf)
 }
 
-// Emit implements peer.Emitter: it sends the replies that are in order, and resumes a connection that has waited
-// for the last of them.
+// Emit implements peer.Emitter. It sends the replies that are ready, and resumes the connection if it was paused for
+// the last of them.
 func (f *inflight) Emit() {
 	s, r := f.s, &f.s.Replies
 	r.emitting = false
@@ -112,9 +114,9 @@ func (f *inflight) Emit() {
 	s.enforceLimits()
 }
 
-// mayOvertake tells whether a command may run while others are in flight. Commands on the same key must run in
-// their order. Those on one key do, as they go to one node on one stream. A saga may have to start again, so it must
-// share no key with the commands before and after it.
+// canPipeline reports whether a command may start while others are in flight. Commands on the same key must execute in
+// order. Single-key commands always do, because they travel to the same node on the same connection. A saga may be
+// restarted, so it must not share a key with the commands before or after it.
 func (f *inflight) canPipeline(args [][]byte) bool {
 	s, r := f.s, &f.s.Replies
 	info, err := s.Server.Table.Resolve(args)
@@ -127,7 +129,8 @@ func (f *inflight) canPipeline(args [][]byte) bool {
 		call := saga.Call{Cmd: info, Args: args, DB: s.DB, Out: &s.Conn.W, Client: s.engineClient()}
 		return s.Server.Env.ScriptKeys(&call) > 0 && f.canChain(&call) && (info.Flags&command.BySHA == 0 || s.Server.HasScript(args[1]))
 	}
-	if f.keyspaceReads > 0 || info.Route == command.RouteBroadcast { // what is behind a DBSIZE must not count, and what is before it must
+	// DBSIZE must see all earlier commands and no later ones.
+	if f.keyspaceReads > 0 || info.Route == command.RouteBroadcast {
 		return f.keyspaceReads == r.len() && f.isKeyspaceRead(info, args)
 	}
 	switch info = s.Server.Env.SingleKeyCommand(info, len(args)); info.Route {
@@ -148,19 +151,19 @@ func (f *inflight) canPipeline(args [][]byte) bool {
 	return false
 }
 
-// postTo posts a request to its shard on this node, as a message that owns its memory, and pauses the connection
-// until the reply is there.
+// postToShard copies a request, posts it to a shard on this node, and pauses the connection until the reply arrives.
 func (f *inflight) postToShard(h *shard.Handle, req *engine.Request) {
 	f.s.Server.Stats.Posted.Add(1)
 	owned := *req
 	owned.Args, owned.MaxElements = argbuf.Clone(req.Args), 0
 	ticket := f.begin(f.s.last)
-	owned.Epoch = f.topo.Assignments[h.Index].Epoch // the shard may move away, and back, before it runs
-	f.s.Replies.pauseUntilDrained()                 // on one node a client's commands run one after the other
+	owned.Epoch = f.topo.Assignments[h.Index].Epoch // the shard may move away and back before the request runs
+	f.s.Replies.pauseUntilDrained()                 // on a single node, a client's commands run sequentially
 	f.postOwned(h, &owned, ticket)
 }
 
-// tell is postTo for a request that owns its memory and has a ticket. If the shard has left, the command is retried.
+// postOwned posts a request that already owns its memory and has a ticket. If the shard has moved, the command is
+// retried.
 func (f *inflight) postOwned(h *shard.Handle, owned *engine.Request, ticket uint64) {
 	owned.Out = &reply.Writer{Proto: f.s.Conn.W.Proto}
 	owned.Refused = false
@@ -176,7 +179,8 @@ func (f *inflight) postOwned(h *shard.Handle, owned *engine.Request, ticket uint
 	handoffs := &f.s.Server.admission.handoffs
 	before := handoffs.started.Load()
 	owned.Done = func() {
-		if owned.Cmd.Flags&command.Write != 0 && !owned.Refused && handoffs.started.Load() != before { // as router.followed
+		// As in router.deferReplyForHandoffs.
+		if owned.Cmd.Flags&command.Write != 0 && !owned.Refused && handoffs.started.Load() != before {
 			handoffs.after(done)
 		} else {
 			done()

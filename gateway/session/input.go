@@ -6,19 +6,19 @@ import (
 	"github.com/troupedb/troupe/shard/data"
 )
 
-// input reads a client's commands. It reads their large words into extents of their own, which
-// shards take over as values.
+// input parses a client's commands. It reads large arguments into separate extents, which shards can adopt as values
+// without copying.
 type input struct {
 	parser        resp.Parser
 	limits        resp.Limits
-	settings      *Limits             // what limits was made of
-	largeArg      eventloop.LargeRead // the large word that is being read
-	extents       []*data.Extent      // of the large words of the command in progress
-	largeArgBytes int                 // their bytes
-	size          int                 // bytes that the session got in this turn
-	heldArgs      [][]byte            // a command with large words that has waited for that, nil: none
-	held          bool                // a command waits for the end of CLIENT PAUSE
-	lastActive    int64               // when the last input came, Unix milliseconds
+	settings      *Limits             // the settings from which limits was derived
+	largeArg      eventloop.LargeRead // the large argument that is being read
+	extents       []*data.Extent      // the large arguments of the current command
+	largeArgBytes int                 // their total size
+	size          int                 // bytes of input in the current iteration
+	heldArgs      [][]byte            // a command with large arguments that CLIENT PAUSE has held, or nil
+	held          bool                // a command is being held by CLIENT PAUSE
+	lastActive    int64               // time of the last input, in Unix milliseconds
 }
 
 // refresh applies settings that have changed.
@@ -32,22 +32,22 @@ func (in *input) refresh(l *Limits, authed bool) {
 	in.limits.Unauthenticated = !authed
 }
 
-// wordTrailer is the two bytes that follow a word.
+// crlfLen is the length of the CRLF that follows an argument.
 const crlfLen = 2
 
-// begin starts to read a large word, if rest, an unfinished command, ends in one, into memory that a
-// shard can take over.
+// beginLargeArg checks whether rest, an incomplete command, ends in a large argument. If so, it starts reading the
+// argument into memory that a shard can adopt.
 func (in *input) beginLargeArg(c *eventloop.Conn, w *worker, rest []byte) (consumed int) {
 	prefix, size := in.parser.Detach(rest, &in.limits)
 	if size == 0 {
 		return 0
 	}
-	w.netIn -= uint64(len(prefix)) // received counts them, and so does the caller
+	w.netIn -= uint64(len(prefix)) // both finishLargeArg and the caller count these bytes
 	in.largeArg.Begin(c, prefix, size+crlfLen, &w.srv.Stats.Arriving)
 	return len(rest)
 }
 
-// received gives the parser the large word. It is false if some of it has not arrived yet.
+// finishLargeArg passes the large argument to the parser. It returns false if the argument is still incomplete.
 func (in *input) finishLargeArg(c *eventloop.Conn, w *worker) bool {
 	if !in.largeArg.Complete(c) {
 		return false
@@ -61,7 +61,7 @@ func (in *input) finishLargeArg(c *eventloop.Conn, w *worker) bool {
 	return true
 }
 
-// end releases the large words of a command that has run, or whose client has gone.
+// releaseLargeArgs releases the large arguments after their command has run or the client has disconnected.
 func (in *input) releaseLargeArgs() {
 	in.largeArg.Release()
 	for _, e := range in.extents {

@@ -7,14 +7,13 @@ import (
 	"testing"
 )
 
-// sized returns a text of n bytes, another one for each seed.
+// sized returns an n-byte string whose contents depend on seed.
 func dbSizeRequest(seed, n int) string {
 	piece := fmt.Sprintf("%d,", seed)
 	return strings.Repeat(piece, n/len(piece)+1)[:n]
 }
 
-// largeCommands returns commands that keep large words, and what each answers. i makes keys
-// and values differ.
+// largeCommands returns commands that store large arguments, and their expected replies. i varies the keys and values.
 func largeCommands(key func(i int) string, i int) (commands [][]string, replies []string) {
 	a, b := dbSizeRequest(i, 33_000), dbSizeRequest(i+1, 300_000)
 	k, l := key(2*i), key(2*i+1)
@@ -38,8 +37,8 @@ func largeCommands(key func(i int) string, i int) (commands [][]string, replies 
 	return commands, replies
 }
 
-// Large words are what they were sent as, in every command that keeps them, however the
-// input is cut, at whichever node the key is.
+// Large arguments are stored intact by every command that keeps them, regardless of how the input is split and of which
+// node holds the key.
 func TestLargeArgs(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable)
@@ -63,16 +62,16 @@ func TestLargeArgs(t *testing.T) {
 			}()
 			for j, want := range replies {
 				if got := c.read(); got != want {
-					t.Fatalf("%.40q: %.60q of %d bytes, want %.60q of %d", commands[j], got, len(got), want, len(want))
+					t.Fatalf("%.40q: got %.60q (%d bytes), want %.60q (%d bytes)", commands[j], got, len(got), want, len(want))
 				}
 			}
 		}
-		tc.await("no large word is under way", func() bool { return tc.nodes[0].Server.Stats.Arriving.Load() == 0 })
+		tc.await("all large arguments to be complete", func() bool { return tc.nodes[0].Server.Stats.Arriving.Load() == 0 })
 	})
 }
 
-// Clients that are half way through a large word hold what they have sent, and let go of it
-// when they leave.
+// A partially received large argument counts only the bytes received so far, which are released when the client
+// disconnects.
 func TestPartialLargeArg(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 1, portable)
@@ -85,13 +84,13 @@ func TestPartialLargeArg(t *testing.T) {
 			c.read()
 			clients = append(clients, c)
 		}
-		tc.await("all have come", func() bool { return arriving.Load() == int64(sent*len(clients)) })
+		tc.await("all partial arguments to arrive", func() bool { return arriving.Load() == int64(sent*len(clients)) })
 		other := tc.dial(0)
 		other.expect("SET key value", "+OK", "GET key", "$value")
 		for _, c := range clients {
 			c.Close()
 		}
-		tc.await("nothing is held", func() bool { return arriving.Load() == 0 })
+		tc.await("the partial arguments to be released", func() bool { return arriving.Load() == 0 })
 		other.expect("GET key", "$value")
 	})
 }

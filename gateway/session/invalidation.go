@@ -12,33 +12,35 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Tracking is what a client has asked for with CLIENT TRACKING.
+// Tracking holds the options that a client has set with CLIENT TRACKING.
 type Tracking struct {
-	Redirect              uint64 // the client that is to be told instead, 0: none
-	Broadcast             bool   // it is told of all keys with one of the prefixes, whether it has read them or not
+	Redirect              uint64 // ID of the client that receives the invalidations instead, or 0
+	Broadcast             bool   // invalidate every key that matches a prefix, even if the client has not read it
 	OptIn, OptOut, NoLoop bool
 	Prefixes              []string     // sorted
-	Broken                *atomic.Bool // the client Redirect has gone
+	Broken                *atomic.Bool // the redirect target has disconnected
 }
 
-// Copies tells clients which of their copies of keys are out of date (client-side caching).
+// Tracker sends invalidations to clients that use client-side caching.
 type Tracker interface {
-	// Leave ends the tracking of a session.
+	// RemoveSession turns off tracking for a session.
 	RemoveSession(s *Session)
-	// Counts returns how many clients of this node keep copies, and how many prefixes they follow.
+	// Counts returns the number of tracking clients on this node and the number of prefixes that they track.
 	Counts() (clients, prefixes int)
-	// Follow makes it follow a newer directory. Calls must not overlap.
+	// ApplyTopology updates the tracker's set of peers. Calls must not be concurrent.
 	ApplyTopology(d *topology.Topology)
-	// Tick is to be called a few times a second.
+	// Tick runs periodic work. It must be called a few times per second.
 	Tick()
-	// Tracked tells whether any client of this node keeps copies.
+	// Active reports whether any client of this node has tracking enabled.
 	Active() bool
-	// Batch makes them hear of the changes of these keys together, in this order, when tell is called or after a short time. tell
-	// is nil if that is not possible.
+	// Batch collects the invalidations for the given keys so that they are delivered together, in the order of keys.
+	// They are delivered when the returned function is called, or after a short timeout. Batch returns nil if it cannot
+	// start a batch.
 	Batch(keys []string) (flush func())
 }
 
-// batchCopies begins a batch of the keys of a call that may write, or returns nil.
+// batchInvalidations starts an invalidation batch for the keys of a call that may write. It returns nil if no batch was
+// started.
 func (w *worker) batchInvalidations(call *saga.Call) (flush func()) {
 	if c := w.srv.Tracker; c == nil || !c.Active() || call.Cmd.Flags&command.ReadOnly != 0 {
 		return nil
@@ -52,7 +54,7 @@ func (w *worker) batchInvalidations(call *saga.Call) (flush func()) {
 	return w.srv.Tracker.Batch(keys)
 }
 
-// leave ends what other parts of the node do for a session by its wish.
+// detach ends the session's subscriptions, tracking and debugging.
 func (s *Session) detach() {
 	if s.Server.Hub != nil {
 		s.Server.Hub.RemoveSession(s)
@@ -65,7 +67,7 @@ func (s *Session) detach() {
 	}
 }
 
-// clientOf returns what shards are to know of who sends the next command.
+// engineClient returns the client attributes that shards need for the session's next command.
 func (s *Session) engineClient() engine.Client {
 	client, t := engine.Client{ID: s.ID}, s.Tracking
 	client.NoTouch = s.NoTouch
@@ -76,24 +78,25 @@ func (s *Session) engineClient() engine.Client {
 	return client
 }
 
-// ClientOf returns an open session by its id, nil if there is none on this node.
+// ClientByID returns the open session with this ID, or nil if there is none on this node.
 func (srv *Server) ClientByID(id uint64) *Session {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 	return srv.clients[id]
 }
 
-// Stale tells a client which copies it must forget.
+// Invalidation tells a client which of its cached keys are stale.
 type Invalidation struct {
-	Keys           []string // nil: all
-	Redirected     bool     // they are another client's
-	BrokenRedirect uint64   // not that, but that this client is not there, which was to be told instead; 0: it is
+	Keys           []string // nil means all keys
+	Redirected     bool     // the keys were cached by another client, which redirects to this one
+	BrokenRedirect uint64   // if non-zero, reports instead that this redirect target has disconnected
 }
 
-// maxStale is of how many keys a client may still have to be told. If there are more it has to forget all.
+// maxPendingInvalidations limits the number of keys queued for one client. Beyond the limit, all of its keys are
+// invalidated instead.
 const maxPendingInvalidations = 1 << 16
 
-// stale is what a client is to be told.
+// invalidationQueue holds the invalidations that have not yet been written to a client.
 type invalidationQueue struct {
 	pending atomic.Bool
 	mu      sync.Mutex
@@ -101,8 +104,8 @@ type invalidationQueue struct {
 	keys    int
 }
 
-// TellStale tells a client which copies it must forget, behind all replies that are on their way to it: these may have
-// been read before the change. It may be called from any goroutine.
+// Invalidate queues an invalidation for the client. It is delivered after all replies that are in flight, because those
+// may contain values read before the change. It may be called from any goroutine.
 func (s *Session) Invalidate(inv Invalidation) {
 	t := &s.poster.invalidations
 	t.mu.Lock()
@@ -122,7 +125,8 @@ func (s *Session) Invalidate(inv Invalidation) {
 	}
 }
 
-// tellStale writes what a client is to be told, unless it waits for a reply. Then that comes first, and endTurn after it.
+// flushInvalidations writes the queued invalidations. If they cannot be ordered after a reply that the client is
+// waiting for, it does nothing, and endIteration writes them after that reply.
 func (s *Session) flushInvalidations() {
 	if r := &s.Replies; r.len() > 0 && (r.muted || r.Mode != ReplyOn) || r.len() == 0 && s.Conn.Paused() && !s.isParked() {
 		return
@@ -145,15 +149,16 @@ func (s *Session) flushInvalidations() {
 	}
 }
 
-// idles tells whether a client with a paused connection waits for something that may take long, and not for a reply that
-// is being made.
+// isParked reports whether a paused client is waiting for an event that may take a long time, as opposed to a reply
+// that is being computed.
 func (s *Session) isParked() bool {
 	return s.input.held || s.blocked != nil && !s.blocked.claimed.Load()
 }
 
 const invalidateChannel = "__redis__:invalidate"
 
-// write writes a push message, or a message to a subscriber that other clients have named. Others cannot be told.
+// write writes the invalidation as a RESP3 push message, or as a pub/sub message for a subscribed RESP2 client that is
+// a redirect target. Other RESP2 clients cannot receive invalidations.
 func (t *Invalidation) write(w *reply.Writer, subscribed bool) {
 	switch {
 	case t.BrokenRedirect != 0:
@@ -183,7 +188,7 @@ func (t *Invalidation) write(w *reply.Writer, subscribed bool) {
 	}
 }
 
-// Overlap returns a prefix that begins with another one of list, or the other way round; ok is false if there is none.
+// Overlap returns a tracked prefix that starts with prefix, or that prefix starts with. ok is false if there is none.
 func (t *Tracking) Overlap(prefix string) (other string, ok bool) {
 	i := slices.IndexFunc(t.Prefixes, func(p string) bool { n := min(len(p), len(prefix)); return p[:n] == prefix[:n] })
 	if i < 0 {

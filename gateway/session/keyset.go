@@ -2,11 +2,11 @@ package session
 
 import "hash/maphash"
 
-// keySet is a Bloom filter of keys. Its size keeps false positives rare for sixteen large commands in
-// flight. The zero value is empty; it takes memory with the first key.
+// keySet is a Bloom filter of keys. It is sized to keep false positives rare with sixteen large commands in flight. The
+// zero value is an empty set, and memory is allocated when the first key is added.
 type keySet struct {
 	bits       *[keySetWords]uint64
-	dirtyWords [16]uint8 // indexes of the words that the first keys have set, so that clear is cheap
+	dirtyWords [16]uint8 // indexes of the words set by the first few keys, which makes clear cheap
 	keys       int
 }
 
@@ -17,7 +17,7 @@ const (
 
 var keySeed = maphash.MakeSeed()
 
-// places returns the two bits of a key.
+// bitPositions returns the positions of the two bits for a key.
 func (b *keySet) bitPositions(key []byte) (one, two uint32) {
 	h := maphash.Bytes(keySeed, key)
 	return uint32(h) & keySetMask, uint32(h>>32) & keySetMask

@@ -5,40 +5,40 @@ import (
 	"time"
 )
 
-// Event is something of which LATENCY tells when it took long.
+// LatencyEvent is a kind of operation whose latency spikes LATENCY reports.
 type LatencyEvent uint8
 
-// The events. Redis has others, of forks and files.
+// These are the supported events. Redis has additional ones for forks and file I/O.
 const (
-	CommandEvent       LatencyEvent = iota // a client's command, timed as for SLOWLOG
-	EvictionCycleEvent                     // to evict keys until there is room, or until the time for that is over
-	EvictionDelEvent                       // to evict one key
+	CommandEvent       LatencyEvent = iota // a client command, timed as for SLOWLOG
+	EvictionCycleEvent                     // evicting keys until enough memory is free or the time limit is reached
+	EvictionDelEvent                       // evicting a single key
 	eventCount
 )
 
-// EventNames are Redis's.
+// EventNames holds the Redis name of each LatencyEvent.
 var EventNames = [eventCount]string{"command", "eviction-cycle", "eviction-del"}
 
-// Latency is what LATENCY tells of this node.
+// LatencyMonitor records this node's latency spikes for LATENCY. It is safe for concurrent use.
 type LatencyMonitor struct {
 	mu     sync.Mutex
 	events [eventCount]LatencyHistory
 }
 
-// History has the slowest of an event in each second in which one took longer than latency-monitor-threshold.
+// LatencyHistory holds an event's highest latency for each second in which it reached latency-monitor-threshold.
 type LatencyHistory struct {
 	Spikes []Spike // oldest first
-	Worst  int64   // milliseconds, since the last reset
+	Worst  int64   // highest latency since the last reset, in milliseconds
 }
 
-// Spike is the slowest of a second.
-type Spike struct{ Second, Millis int64 } // Second is Unix time
+// Spike is the highest latency within one second.
+type Spike struct{ Second, Millis int64 } // Second is a Unix time
 
-// MaxSpikes is how many are kept, as in Redis.
+// MaxSpikes is the number of spikes retained per event, as in Redis.
 const MaxSpikes = 160
 
-// Note notes how long an event took that has just ended, if that is as long as threshold, which is in milliseconds; 0:
-// nothing is noted.
+// Record records the duration of an event that has just ended, if it is at least threshold milliseconds. A threshold of
+// 0 disables recording.
 func (l *LatencyMonitor) Record(e LatencyEvent, took time.Duration, threshold int64) {
 	millis := took.Milliseconds()
 	if threshold == 0 || millis < threshold {
@@ -59,7 +59,7 @@ func (l *LatencyMonitor) Record(e LatencyEvent, took time.Duration, threshold in
 	h.Spikes = append(h.Spikes, Spike{now, millis})
 }
 
-// History returns a copy of what is kept of an event.
+// History returns a copy of an event's history.
 func (l *LatencyMonitor) History(e LatencyEvent) LatencyHistory {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,7 +68,7 @@ func (l *LatencyMonitor) History(e LatencyEvent) LatencyHistory {
 	return h
 }
 
-// Reset forgets an event, and tells whether there was anything.
+// Reset clears an event's history and reports whether it contained any spikes.
 func (l *LatencyMonitor) Reset(e LatencyEvent) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,19 +8,19 @@ import (
 	"github.com/troupedb/troupe/actors/clock"
 )
 
-// A loop may stand still in the middle of a turn, as its process is paused. What is read
-// after that must not be answered by a lease that was valid before.
+// An event loop can stall in the middle of an iteration, for example if the process is paused. Input that is read after
+// the stall must not be served under a lease that was checked before it.
 func TestLeaseIsCheckedAfterEachRead(t *testing.T) {
 	c := newClient(t)
 	get := []byte(encode("GET key:1"))
 	c.session.Data(get)
 	if got := string(c.conn.W.Buf); got != "$-1\r\n" {
-		t.Fatalf("with a lease: %q", got)
+		t.Fatalf("with a valid lease: got %q", got)
 	}
 	c.server.RenewLease(clock.Now() - time.Millisecond)
 	c.conn.W.Buf = c.conn.W.Buf[:0]
 	c.session.Data(get)
 	if got := string(c.conn.W.Buf); !strings.HasPrefix(got, "-CLUSTERDOWN") {
-		t.Errorf("a lease that ended between two reads of one turn: %q", got)
+		t.Errorf("after the lease expired between two reads of one iteration: got %q", got)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// endTurn ends the session's turn: it updates Info, and closes the connection if it has too much
-// unsent output.
+// endIteration finishes the session's work in this event loop iteration. It writes pending invalidations, updates Info,
+// and closes the connection if it exceeds its limits.
 func (s *Session) endIteration() {
 	if s.poster.invalidations.pending.Load() {
 		s.flushInvalidations()
@@ -32,7 +32,7 @@ func (s *Session) endIteration() {
 
 func (s *Session) enforceLimits() {
 	if !s.Link.Is(RoleClient) {
-		return // what waits for a replica is in its stream
+		return // a downstream server's pending output is limited in its replication stream
 	}
 	class := ClassNormal
 	if s.Subs > 0 || s.Monitors {
@@ -54,12 +54,13 @@ const (
 		"if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error."
 )
 
-// scarce tells whether there is a limit that commands must be checked against.
+// hasRestrictions reports whether any limit is in effect that commands must be checked against.
 func (l *Limits) hasRestrictions() bool {
 	return l.MaxMemory > 0 || l.MinReplicas > 0 || l.CannotSave || l.DiskFull || l.Upstream != nil || l.FullShards != nil
 }
 
-// SetDiskFull tells whether the disk has no room for the node's log. Then writes are refused before they are executed.
+// SetDiskFull records whether the disk that holds the node's log is full. While it is, writes are rejected before they
+// execute.
 func SetDiskFull(limits *atomic.Pointer[Limits], full bool) {
 	for {
 		old := limits.Load()
@@ -70,7 +71,8 @@ func SetDiskFull(limits *atomic.Pointer[Limits], full bool) {
 	}
 }
 
-// Scarce returns why a command with these flags, which another node has sent, must not run here.
+// CheckForwarded returns the error for a forwarded command with these flags if it must not run on this node, and ""
+// otherwise.
 func (srv *Server) CheckForwarded(flags command.Flag) reply.Error {
 	l := srv.Limits.Load()
 	if l.MaxMemory > 0 && srv.outOfMemory(nil) && flags&command.DenyOOM != 0 {
@@ -79,15 +81,15 @@ func (srv *Server) CheckForwarded(flags command.Flag) reply.Error {
 	return srv.checkWritable(l, flags)
 }
 
-// full makes room if the node has more in use than maxmemory, and tells whether it has none and can make none. own is the
-// shard whose mailbox the caller owns, or nil.
+// outOfMemory evicts keys if the node is over maxmemory, and reports whether it is still over the limit with nothing
+// left to evict. locked is the shard whose mailbox lock the caller holds, or nil.
 func (srv *Server) outOfMemory(locked *shard.Handle) bool {
 	m := srv.Env.Memory
 	return m.OverLimit() && m.Reclaim(locked, &srv.Env.Config.Load().Eviction) == shard.OutOfMemory
 }
 
-// forbids returns the error for commands with these flags if not all keys of the cluster have enough copies, or the disk takes
-// no more.
+// checkWritable returns the error for a write command if the node cannot persist data or some keys have too few
+// replicas. Otherwise it returns "".
 func (srv *Server) checkWritable(l *Limits, flags command.Flag) reply.Error {
 	switch {
 	case flags&command.Write == 0:
@@ -102,13 +104,13 @@ func (srv *Server) checkWritable(l *Limits, flags command.Flag) reply.Error {
 	return ""
 }
 
-// FewCopies tells whether some keys have fewer copies than min-replicas-to-write asks for.
+// TooFewReplicas reports whether some keys have fewer in-sync replicas than min-replicas-to-write requires.
 func (srv *Server) TooFewReplicas(l *Limits) bool {
 	return int(srv.admission.minInSync.Load()) < l.MinReplicas
 }
 
-// scarce returns why a command must not run now. As in Redis keys are evicted before any command, and whether there is
-// room is decided then for all that it does.
+// checkRestrictions returns an error if the command must not run now, and "" otherwise. As in Redis, keys are evicted
+// before every command, and the out-of-memory decision made then holds for the whole command.
 func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Error {
 	if reason := s.checkImport(info, args); reason != "" {
 		return reason
@@ -120,25 +122,26 @@ func (s *Session) checkRestrictions(info *command.Info, args [][]byte) reply.Err
 			r.oom = errOOM
 		}
 		if s.poster.invalidations.pending.Load() {
-			s.flushInvalidations() // which keys were evicted, before the reply
+			s.flushInvalidations() // invalidations for evicted keys precede the reply
 		}
 		switch {
-		case r.outOfMemory && s.tx.queue != nil && info.Flags&command.Immediate == 0: // the queue takes memory in any case
+		case r.outOfMemory && s.tx.queue != nil && info.Flags&command.Immediate == 0:
+			// Queuing any command consumes memory.
 			return errOOM
 		case info.Flags&command.DenyOOM != 0:
 			if reason := s.checkMemory(info, args); reason != "" {
 				return reason
 			}
-		case info.Flags&command.MayReplicate != 0: // a script, which may come to need memory
+		case info.Flags&command.MayReplicate != 0: // a script, which may call commands that need memory
 			r.oom = s.checkMemory(info, args)
 		}
 	}
 	return s.Server.checkWritable(l, info.Flags)
 }
 
-// lacksRoom returns an OOM error if one of a command's keys is on a node that has no room or in a shard that is full, or
-// if the command has no keys and this node has no room. A command on one key is sent to the node that has it in any case,
-// which judges for itself, unless it is part of a transaction.
+// checkMemory returns an OOM error if one of the command's keys is on a node that is out of memory or in a full shard,
+// or if the command has no keys and this node is out of memory. Outside a transaction, a single-key command is always
+// sent to its primary, which makes its own decision.
 func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	fullPeers, fullShards := &s.Server.admission.full, s.input.settings.FullShards
 	now := s.w.clock()
@@ -162,16 +165,17 @@ func (s *Session) checkMemory(info *command.Info, args [][]byte) reply.Error {
 	return ""
 }
 
-// fullNodes are the other nodes that have no room. Each counts until a time in Unix milliseconds, unless it says so again.
+// fullNodes tracks the peers that are out of memory. Each entry is the Unix time in milliseconds at which the peer's
+// report expires unless it is repeated.
 type fullNodes struct {
-	until atomic.Int64 // the last of them
+	until atomic.Int64 // the latest expiry among nodes
 	nodes [topology.MaxMembers + 1]atomic.Int64
 }
 
-// fullFor is how long a node counts as full after it has said so, in milliseconds.
+// fullReportTTLMillis is how long a report of a full node or shard remains valid.
 const fullReportTTLMillis = 5000
 
-// NoteFull notes whether another node has said that it has no room.
+// ReportFull records whether a peer has reported that it is out of memory.
 func (srv *Server) ReportFull(node topology.MemberNumber, full bool) {
 	f, until := &srv.admission.full, int64(0)
 	if full {
@@ -181,12 +185,13 @@ func (srv *Server) ReportFull(node topology.MemberNumber, full bool) {
 	f.nodes[node].Store(until)
 }
 
-// HasRoom tells whether another node has not said lately that it is full.
+// HasMemory reports whether a peer has memory headroom, meaning that it has not recently reported being out of memory.
 func (srv *Server) HasMemory(node topology.MemberNumber) bool {
 	return srv.admission.full.nodes[node].Load() < time.Now().UnixMilli()
 }
 
-// gate returns why a command with these flags must not run in the script that runs now.
+// scriptCheck returns a function that checks the commands of the current script. Given a command's flags, the function
+// returns an error if the command must not run.
 func (s *Session) scriptCheck() func(command.Flag) reply.Error {
 	l, oom, readOnly, stale := s.input.settings, s.router.oom, s.writesForbidden(), s.upstreamDown()
 	return func(flags command.Flag) reply.Error {
@@ -203,14 +208,14 @@ func (s *Session) scriptCheck() func(command.Flag) reply.Error {
 	}
 }
 
-// mayDebug tells whether a client at this address may use DEBUG.
+// mayDebug reports whether the client on this connection may use DEBUG.
 func (l *Limits) mayDebug(c *eventloop.Conn) bool {
 	return l.Debug == DebugAll || l.Debug == DebugLocal && isLocal(c)
 }
 
-// ReapIdle closes the connections of clients that have sent nothing for longer than timeout, unless
-// they are blocked or subscribed, and of clients whose output is over its soft limit for too long. It
-// is called about once a second. now is in Unix milliseconds.
+// ReapIdle disconnects clients that have been idle for longer than the timeout setting, unless they are blocked or
+// subscribed. It also disconnects clients that have exceeded auth-timeout or have been over their soft output limit for
+// too long. It is called about once per second. now is in Unix milliseconds.
 func (srv *Server) ReapIdle(now int64) {
 	if srv.admission.reapingPaused.Load() {
 		return
@@ -234,11 +239,11 @@ func (srv *Server) ReapIdle(now int64) {
 	srv.EvictClients()
 }
 
-// PauseReaping makes a server's ReapIdle do nothing, or ends that.
+// PauseReaping disables or re-enables ReapIdle.
 func (srv *Server) PauseReaping(paused bool) { srv.admission.reapingPaused.Store(paused) }
 
-// reapable returns the clients that ReapIdle must check: those last seen before oldest, those with
-// unsent output, and those that have exceeded auth-timeout.
+// reapable returns the clients that ReapIdle must check: those last active before oldest, those with unsent output, and
+// those that have exceeded auth-timeout.
 func (srv *Server) reapable(oldest, now int64) (list []*Session) {
 	limits := srv.Limits.Load()
 	srv.mu.Lock()
@@ -251,16 +256,16 @@ func (srv *Server) reapable(oldest, now int64) (list []*Session) {
 	return list
 }
 
-// Kill ends another client's connection. Clients does not list it any more, and no more of its input
-// is read.
+// Kill closes the session's connection from another session or goroutine. The session immediately disappears from
+// Server.Clients, and no more of its input is processed.
 func (s *Session) Kill() {
 	s.shared.killed.Store(true)
 	s.Server.removeSession(s)
 	s.Conn.Post(s.Conn.Close)
 }
 
-// Postpone pauses the connection. The caller must call answer once, from any goroutine, to send the
-// reply and resume it.
+// Postpone pauses the connection. The caller must call respond exactly once, from any goroutine, to send the reply and
+// resume the connection.
 func (s *Session) Postpone() (respond func(write func(*reply.Writer))) {
 	s.Conn.Pause()
 	return func(write func(*reply.Writer)) {
@@ -272,8 +277,8 @@ func (s *Session) Postpone() (respond func(write func(*reply.Writer))) {
 	}
 }
 
-// EachShard runs f on every shard: at once if the shard is idle, else by a message, which the shard
-// handles before any later command of this client.
+// EachShard runs f on every shard. It runs f immediately on an idle shard, and otherwise posts a message, which the
+// shard handles before any later command from the same caller.
 func (srv *Server) EachShard(f func(*engine.Engine)) {
 	for _, h := range srv.Env.Shards {
 		if h.Mailbox.TryLock() {
@@ -285,16 +290,16 @@ func (srv *Server) EachShard(f func(*engine.Engine)) {
 	}
 }
 
-// WatchScripts looks for scripts that have run for longer than busy-reply-threshold: most commands are
-// refused until they end. It is called a few times a second. now is in Unix milliseconds.
+// WatchScripts detects scripts that have run for longer than busy-reply-threshold. Most commands are rejected until
+// those scripts end. It is called a few times per second. now is in Unix milliseconds.
 func (srv *Server) WatchScripts(now int64) {
 	for _, slow := range srv.Env.ScriptTracker.Tick(now, srv.Limits.Load().BusyMillis) {
-		slog.Warn("slow script: "+slow.Kind.KillCommand()+" ends it", "client", slow.Client, "millis", slow.Millis)
+		slog.Warn("slow script detected; use "+slow.Kind.KillCommand()+" to stop it", "client", slow.Client, "millis", slow.Millis)
 	}
 	if busy, changed := srv.Env.ScriptTracker.Announcement(); changed {
 		srv.broadcastBusy(busy)
 	}
 	if srv.Env.ScriptTracker.Busy() {
-		srv.EachShard((*engine.Engine).RejectWaiters) // who waits for its keys hears of it
+		srv.EachShard((*engine.Engine).RejectWaiters) // fail the commands that are waiting for the script's keys
 	}
 }

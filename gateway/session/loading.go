@@ -8,29 +8,29 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// loading is the state of a node that has no shards yet, as it waits for other nodes or joins them. It
-// answers clients like a Redis that loads its files, so that they try again. The zero value is the
-// state of a node that serves.
+// loading is the state of a node that has no shards yet because it is waiting for other nodes or joining them. Such a
+// node replies with LOADING, like a Redis server that is loading its files, so that clients retry. The zero value
+// represents a node that is serving.
 type loading struct {
-	reason atomic.Pointer[reply.Error] // what commands are refused with, nil: the node serves
-	// cluster is what an operator can do meanwhile, nil: nothing.
+	reason atomic.Pointer[reply.Error] // the error for rejected commands, or nil once the node is serving
+	// cluster provides the operations that are available to an operator while the node is loading. It may be nil.
 	cluster atomic.Pointer[Recoverer]
-	// mu is read-locked by sessions that work while the node loads, and locked while it gets its
-	// shards. A node that serves does not use it.
+	// mu is read-locked by sessions that run while the node is loading, and write-locked while the node opens its
+	// shards. It is not used once the node is serving.
 	mu sync.RWMutex
 }
 
-// Load puts the node into the state of loading, or changes the reason. why is a text for people.
+// SetLoading puts the node into the loading state, or updates the reason. The reason is shown to clients.
 func (srv *Server) SetLoading(reason string) {
 	err := reply.Error("LOADING Troupe is starting: " + reason)
 	srv.loading.reason.Store(&err)
 }
 
-// Waits tells what an operator can do with a node that loads, as it waits for others.
+// SetRecoverer sets the operations that are available to an operator while the node is waiting for other nodes.
 func (srv *Server) SetRecoverer(c Recoverer) { srv.loading.cluster.Store(&c) }
 
-// Operable returns what an operator can look at, and recover, whether the node serves or waits for others; nil: it is on
-// its own, or knows no cluster yet.
+// Recoverer returns the interface through which an operator can inspect and recover the cluster, whether the node is
+// serving or still waiting for other nodes. It returns nil if the node is isolated or does not know its cluster yet.
 func (srv *Server) Recoverer() Recoverer {
 	if srv.Loading() == "" {
 		if srv.Cluster == nil {
@@ -44,7 +44,7 @@ func (srv *Server) Recoverer() Recoverer {
 	return nil
 }
 
-// Loading returns why the node does not serve yet, "" if it does.
+// Loading returns the LOADING error if the node is not serving yet, and "" otherwise.
 func (srv *Server) Loading() reply.Error {
 	if reason := srv.loading.reason.Load(); reason != nil {
 		return *reason
@@ -52,8 +52,8 @@ func (srv *Server) Loading() reply.Error {
 	return ""
 }
 
-// Loaded ends the loading. open gives the node its shards and settings while no session works.
-// Connections stay open, with new client numbers.
+// FinishLoading ends the loading state. It calls open, which installs the node's shards and settings, while no session
+// is running. Existing connections stay open but get new client IDs.
 func (srv *Server) FinishLoading(open func() error) error {
 	srv.loading.mu.Lock()
 	defer srv.loading.mu.Unlock()
@@ -65,7 +65,7 @@ func (srv *Server) FinishLoading(open func() error) error {
 	early := srv.clients
 	srv.clients = make(map[uint64]*Session, len(early))
 	for _, s := range early {
-		s.ID = srv.newClientID() // the node has its number now
+		s.ID = srv.newClientID() // the ID includes the node number, which is only known now
 		s.revalidateLogin(srv.Limits.Load().Users)
 		srv.clients[s.ID] = s
 	}
@@ -73,7 +73,8 @@ func (srv *Server) FinishLoading(open func() error) error {
 	return nil
 }
 
-// Inspect runs look, which may read the node's shards from any goroutine: a node that loads does not get them meanwhile.
+// Inspect runs f, which may read the node's shards, from any goroutine. A loading node does not install its shards
+// while f runs.
 func (srv *Server) Inspect(f func()) {
 	if srv.Loading() != "" {
 		srv.loading.mu.RLock()
@@ -82,8 +83,8 @@ func (srv *Server) Inspect(f func()) {
 	f()
 }
 
-// awaits tells whether a command is refused while the node loads: by Redis's flag, or because it needs
-// shards or other nodes.
+// rejectedWhileLoading reports whether a command is rejected while the node is loading, either because it lacks the
+// Redis loading flag or because it needs shards or other nodes.
 func rejectedWhileLoading(info *command.Info) bool {
 	return info.Flags&command.Loading == 0 || info.Flags&command.MayReplicate != 0 || len(info.Keys) > 0
 }

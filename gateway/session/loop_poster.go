@@ -8,28 +8,27 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// errGone answers a local command of a saga whose connection has ended. Nobody reads it, but the saga
-// needs a reply to end.
-const errConnClosed reply.Error = "ERR the connection has ended"
+// errConnClosed is the reply to a saga's local command after the connection has closed. No client reads it, but the
+// saga needs a reply in order to finish.
+const errConnClosed reply.Error = "ERR the connection is closed"
 
-// posts runs functions on the loop of a session's connection. A panic in one closes the connection, as
-// the session's state may be wrong then.
+// loopPoster runs functions on the event loop of a session's connection. A panic in one of them closes the connection,
+// because the session's state may be corrupt.
 type loopPoster struct {
 	conn   *eventloop.Conn
 	server *Server
-	closed atomic.Bool // the connection has ended
+	closed atomic.Bool // the connection has closed
 
 	mu            sync.Mutex
-	queued        []func() // of always
+	queued        []func() // functions passed to postAlways
 	invalidations invalidationQueue
 }
 
-// whileOpen makes the loop run f, unless the connection has ended by then. It may be
-// called from any goroutine.
+// postIfOpen runs f on the event loop, unless the connection has closed by then. It may be called from any goroutine.
 func (p *loopPoster) postIfOpen(f func()) { p.conn.Post(func() { p.runGuarded(f) }) }
 
-// always makes the loop run f, or runs it at once if the connection has ended: a saga that holds locks
-// may wait for it. It may be called from any goroutine.
+// postAlways runs f on the event loop, or immediately if the connection has closed. f always runs, because a saga that
+// holds locks may be waiting for it. postAlways may be called from any goroutine.
 func (p *loopPoster) postAlways(f func()) {
 	p.mu.Lock()
 	if p.closed.Load() {
@@ -52,7 +51,8 @@ func (p *loopPoster) runQueued() {
 	}
 }
 
-// end runs the functions that still wait. Later ones run on their caller's goroutine.
+// close marks the connection as closed and runs the queued functions. Functions passed to postAlways afterwards run on
+// the caller's goroutine.
 func (p *loopPoster) close() {
 	p.mu.Lock()
 	p.closed.Store(true)

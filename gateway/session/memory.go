@@ -6,36 +6,36 @@ import (
 	"github.com/troupedb/troupe/shard/admin"
 )
 
-// This file measures overhead: memory that is not data, and therefore causes neither eviction nor OOM errors. The
-// section "Memory accounting" of ARCHITECTURE.md describes the model and names the limit of each kind.
+// This file measures overhead, which is memory that does not hold data and therefore causes neither eviction nor OOM
+// errors.
 
-// Overhead is the memory that a node uses for other things than data, in bytes.
+// Overhead is the memory that a node uses for purposes other than data, in bytes.
 type Overhead struct {
-	// Clients is the buffers, MULTI queues, watches and subscriptions of clients.
+	// Clients covers client buffers, MULTI queues, watches and subscriptions.
 	Clients int64
-	// Downstream is the changes that downstream Redis servers have not acknowledged.
+	// Downstream covers the changes that downstream Redis servers have not acknowledged.
 	Downstream int64
-	// Backlog is the part of the log that is kept for replicas that may reconnect.
+	// Backlog covers the part of the log that is retained for replicas that may reconnect.
 	Backlog int64
-	// Transit is shards and replicas that are arriving, are no longer needed, or are being written to a snapshot.
+	// Transit covers shards and replicas that are arriving, are no longer needed, or are being written to a snapshot.
 	Transit int64
-	// Scripts is the script cache and the function libraries.
+	// Scripts covers the script cache and the function libraries.
 	Scripts int64
 }
 
-// Total returns the sum of all kinds.
+// Total returns the sum of all kinds of overhead.
 func (o Overhead) Total() int64 { return o.Clients + o.Downstream + o.Backlog + o.Transit + o.Scripts }
 
-// MemoryStats are a node's figures of memory and keys that no single shard knows.
+// MemoryStats holds the memory and key statistics of a node that do not belong to any single shard.
 type MemoryStats struct {
-	// Backlog is Overhead.Backlog, as of the last tick.
+	// Backlog is the value of Overhead.Backlog as of the last tick.
 	Backlog atomic.Int64
-	// ContainerLimit is the memory limit of the node's container in bytes, or 0 if there is none. It is set at the start.
+	// ContainerLimit is the memory limit of the node's container in bytes, or 0 if there is none. It is set at startup.
 	ContainerLimit int64
 	// NodeHistory and ClusterHistory keep the key counters of INFO from decreasing, for this node and for all nodes.
 	NodeHistory, ClusterHistory admin.History
 
-	clients atomic.Int64 // the sum of what countClient has counted
+	clients atomic.Int64 // sum of the values recorded by setMemoryUsage
 }
 
 // Overhead returns the node's overhead. It may be called from any goroutine.
@@ -52,19 +52,20 @@ func (srv *Server) Overhead() Overhead {
 
 func (srv *Server) clientBytes() int64 { return srv.Memory.clients.Load() + srv.Stats.Arriving.Load() }
 
-// UsedMemory returns used_memory: the node's data and its overhead.
+// UsedMemory returns the value of used_memory, which is the node's data plus its overhead.
 func (srv *Server) UsedMemory() int64 { return srv.Env.Memory.Used() + srv.Overhead().Total() }
 
 const (
-	// bufferGrain is the unit in which a client's buffers count, so that the usual turn changes nothing.
+	// bufferGranularity is the unit in which client memory is counted, so that a typical iteration does not change the
+	// shared total.
 	bufferGranularity = 4 << 10
-	// forgotten stands in public.buffered once the session has ended.
+	// sessionRemoved is the value of sharedState.buffered after the session has ended.
 	sessionRemoved = -1
 )
 
-// countClient records that a session now uses n bytes, or that it is forgotten, and reports whether that is more than
-// before. n excludes a large argument that is still arriving, which Stats.Arriving counts. It may be called from any
-// goroutine.
+// setMemoryUsage records that the session now uses n bytes, and reports whether its usage has grown. n is
+// sessionRemoved if the session has ended. It excludes a large argument that is still arriving, which Stats.Arriving
+// counts. setMemoryUsage may be called from any goroutine.
 func (s *Session) setMemoryUsage(n int64) (grown bool) {
 	if n != sessionRemoved {
 		n = max(n, 0) &^ (bufferGranularity - 1)
@@ -81,7 +82,7 @@ func (s *Session) setMemoryUsage(n int64) (grown bool) {
 	}
 }
 
-// countAllBuffers looks at all clients: output that was sent meanwhile has not ended a turn.
+// recountClientMemory measures all clients again, because output can be sent without the session running an iteration.
 func (srv *Server) recountClientMemory() {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()

@@ -7,21 +7,23 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// What clients in MONITOR see of others. Administration is nobody's business, and no password is shown.
+// This file feeds commands to MONITOR clients. Administrative commands are omitted and passwords are redacted.
 
-// runSeen is run while somebody monitors. A script is shown before what it calls, all else behind what it has done.
+// runMonitored replaces run while a client is monitoring. A script is reported before the commands that it calls, and
+// every other command is reported after it has run.
 func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 	if s.tx.queue != nil && info.Flags&command.Immediate == 0 || info.Flags&command.Admin != 0 {
 		s.run(info, args)
 		return
 	}
-	shown := argbuf.Clone(redacted(info, args)) // a shard may take over large words
+	shown := argbuf.Clone(redacted(info, args)) // a shard may take ownership of large arguments
 	if info.Flags&command.SkipMonitor != 0 {
 		s.feedMonitors(s.DB, shown)
 		s.run(info, args)
 		return
 	}
-	if s.run(info, args); info.Spec == &execSpec && s.Conn.Paused() && s.Replies.len() == 0 { // the commands of one in flight were shown
+	// An in-flight EXEC has already reported its queued commands.
+	if s.run(info, args); info.Spec == &execSpec && s.Conn.Paused() && s.Replies.len() == 0 {
 		s.router.pendingMonitor = shown
 		return
 	}
@@ -30,7 +32,7 @@ func (s *Session) runMonitored(info *command.Info, args [][]byte) {
 
 func (s *Session) feedMonitors(db int, args [][]byte) { s.Server.Hub.FeedMonitors(s, db, args) }
 
-// showQueue shows the commands of a transaction, each with the database that it is for.
+// monitorQueue sends the commands of a transaction to MONITOR clients, each with the database that it runs in.
 func (s *Session) monitorQueue(queue []saga.Queued, db int) {
 	for i := range queue {
 		q := &queue[i]

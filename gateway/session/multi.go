@@ -10,23 +10,23 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// transaction is what a client has begun by MULTI and WATCH.
+// transaction holds a client's MULTI and WATCH state.
 type transaction struct {
 	s          *Session
-	queue      *multiQueue // nil: outside of MULTI
+	queue      *multiQueue // nil outside MULTI
 	watches    []saga.Watch
-	watchError reply.Error     // of a WATCH that has failed since the last EXEC, DISCARD or UNWATCH
-	watchBytes int             // the total length of the keys in watches, unless that is empty
+	watchError reply.Error     // error from a failed WATCH since the last EXEC, DISCARD or UNWATCH
+	watchBytes int             // total length of the watched keys; valid only if watches is not empty
 	running    []*command.Info // the commands of the last EXEC
-	postponing bool            // some commands of the running transaction run after it, see splice.go
-	setDB      func(db int)    // sets the database that a transaction has selected
+	postponing bool            // some commands of the running transaction are postponed; see postpone
+	setDB      func(db int)    // applies a SELECT that ran inside the transaction
 }
 
-// queue is the commands between MULTI and EXEC.
+// multiQueue holds the commands queued between MULTI and EXEC.
 type multiQueue struct {
 	commands []saga.Queued
-	failed   bool        // one was refused: EXEC will be too
-	args     argbuf.List // of commands
+	failed   bool        // a command was rejected, so EXEC will fail
+	args     argbuf.List // storage for the arguments of commands
 }
 
 // add queues a command.
@@ -34,8 +34,8 @@ func (q *multiQueue) add(info *command.Info, args [][]byte) {
 	q.commands = append(q.commands, saga.Queued{Cmd: info, Args: q.args.Clone(args)})
 }
 
-// keptQueue and keptWords are the most commands and bytes of a transaction whose memory the loop
-// keeps for the next one.
+// maxReusedCommands and maxReusedArgBytes limit the size of a queue whose memory the event loop keeps for the next
+// transaction.
 const (
 	maxReusedCommands = 64
 	maxReusedArgBytes = 16 << 10
@@ -51,7 +51,7 @@ func (w *worker) newQueue() *multiQueue {
 	return q
 }
 
-// recycle keeps the memory of a queue that nobody reads any more.
+// recycleQueue keeps the memory of a queue for reuse. The queue must no longer be referenced.
 func (w *worker) recycleQueue(q *multiQueue) {
 	if len(q.commands) > maxReusedCommands || q.args.Size() > maxReusedArgBytes {
 		return
@@ -88,7 +88,7 @@ func discard(s *Session, r *LocalCall) {
 	r.Out.OK()
 }
 
-// exec runs the queue as one saga. The transaction and its watches end in any case.
+// exec implements EXEC by running the queue as one saga. The transaction and its watches end regardless of the outcome.
 func exec(s *Session, r *LocalCall) {
 	t, q := &s.tx, s.tx.queue
 	if q == nil {
@@ -127,7 +127,7 @@ func exec(s *Session, r *LocalCall) {
 	if len(watches) == 0 && len(later) == 0 {
 		s.countQueue(q.commands, db)
 		ticket, start, from, errs := s.Replies.nextTicket(), s.w.lastTimedStart, len(r.Out.Buf), r.Out.Errs
-		s.router.runCall(call, nil) // which copies what outlives it
+		s.router.runCall(call, nil) // runCall copies any data that it needs after returning
 		if r.Out.Errs > errs {
 			t.countFailed(r.Out.Buf[from:])
 		}
@@ -156,7 +156,8 @@ func exec(s *Session, r *LocalCall) {
 	})
 }
 
-// countQueue counts the commands of a transaction that runs, or has run. db is the database in which it begins.
+// countQueue counts the commands of a transaction that is running or has run, and reports them to MONITOR clients. db
+// is the database in which the transaction starts.
 func (s *Session) countQueue(queue []saga.Queued, db int) {
 	for i := range queue {
 		s.w.count(queue[i].Cmd)
@@ -166,7 +167,7 @@ func (s *Session) countQueue(queue []saga.Queued, db int) {
 	}
 }
 
-// flags returns the flags that any of the commands has.
+// flags returns the union of the flags of the queued commands.
 func (q *multiQueue) flags(env *saga.Env) (all command.Flag) {
 	for i := range q.commands {
 		all |= env.FlagsOf(q.commands[i].Cmd, q.commands[i].Args)
@@ -174,7 +175,7 @@ func (q *multiQueue) flags(env *saga.Env) (all command.Flag) {
 	return all
 }
 
-// refusal returns why a transaction must not run now.
+// checkQueueRestrictions returns an error if the transaction must not run now, and "" otherwise.
 func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 	l := s.input.settings
 	if !l.hasRestrictions() {
@@ -195,7 +196,7 @@ func (s *Session) checkQueueRestrictions(q *multiQueue) reply.Error {
 	return ""
 }
 
-// watch gets the versions of all keys, at one moment, from their shards.
+// watch implements WATCH. It reads the versions of all keys from their shards at a single point in time.
 func watch(s *Session, r *LocalCall) {
 	if s.tx.queue != nil {
 		r.Out.Error(errWatchInMulti)
@@ -240,7 +241,7 @@ func unwatchAll(s *Session, r *LocalCall) {
 	r.Out.OK()
 }
 
-// unwatch ends all watches.
+// unwatch removes all watches.
 func (t *transaction) unwatch() {
 	t.s.Server.unwatch(t.watches)
 	t.watches, t.watchError = nil, ""

@@ -9,25 +9,26 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// A transaction has its keys locked, so its commands must not wait for other nodes. Those that
-// concern clients, scripts or counters of the whole cluster (commands with a Here) are postponed:
-// they run in their order right after the others, whose replies do not depend on them, and before
-// the client gets EXEC's reply.
+// A transaction holds locks on its keys, so its commands must not wait for other nodes. Commands that involve the
+// clients, scripts or counters of the whole cluster (those with a ForPeer handler) are therefore postponed. They run in
+// order immediately after the other commands, whose replies do not depend on them, and before the client receives the
+// reply to EXEC.
 
-// postponed is such a command, and its index in the transaction.
+// postponed is a postponed command and its index in the transaction.
 type postponed struct {
 	index int
 	call  LocalCall
 }
 
-// wide tells whether a command concerns all nodes.
+// isClusterWide reports whether a command involves all nodes.
 func (srv *Server) isClusterWide(cmd *command.Info, args [][]byte) bool {
 	c := &srv.commands[cmd.ID]
 	return c.ForPeer != nil && (c.ClusterWide == nil || c.ClusterWide(args))
 }
 
-// postpone returns the commands of a transaction that concern all nodes, if there are other nodes or one of them
-// waits or writes: libraries and users must not change for a transaction that may still be undone.
+// postpone returns the commands of a transaction that involve all nodes and must run after it. On an isolated node, it
+// returns them only if one of them is asynchronous or changes state, because libraries and users must not change while
+// the transaction can still be rolled back.
 func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	s := t.s
 	mustPostpone := func(q saga.Queued) bool {
@@ -45,7 +46,7 @@ func (t *transaction) postpone(queue []saga.Queued) (later []postponed) {
 	return later
 }
 
-// splice runs the postponed commands and inserts their replies into exec, EXEC's own reply.
+// splice runs the postponed commands and inserts their replies into exec, the reply to EXEC.
 func (t *transaction) splice(exec []byte, later []postponed) {
 	t.postponing = false
 	v, rest := reply.Parse(exec)
@@ -69,7 +70,7 @@ func (t *transaction) splice(exec []byte, later []postponed) {
 	})
 }
 
-// runPostponed runs the commands one after the other, with the connection paused.
+// runPostponed runs the commands sequentially while the connection is paused.
 func (t *transaction) runPostponed(later []postponed, parts [][]byte, then func()) {
 	s := t.s
 	s.Conn.Pause()
@@ -95,7 +96,7 @@ func (t *transaction) runPostponed(later []postponed, parts [][]byte, then func(
 	then()
 }
 
-// skipValue returns what follows a value with all its elements.
+// skipValue returns the bytes that follow the first RESP value in b, including its nested elements.
 func skipValue(b []byte) []byte {
 	v, rest := reply.Parse(b)
 	for range v.Len {

@@ -22,12 +22,12 @@ const (
 	undone   = "-" + string(saga.ErrRolledBack)
 )
 
-// tripwire makes a shard panic when a key of it expires.
+// tripwire makes a shard panic when one of its keys expires.
 type tripwire struct{}
 
 func (tripwire) Expired(*keyspace.Key) { panic("stumbled") }
 
-// trip makes a key of a node panic whoever looks at it, once.
+// trip arranges for the next access to a key on node i to panic.
 func (tc *testCluster) trip(i int, key string) {
 	tc.t.Helper()
 	index := tc.nodes[i].Node.Env.ShardOf([]byte(key))
@@ -39,8 +39,7 @@ func (tc *testCluster) trip(i int, key string) {
 	time.Sleep(5 * time.Millisecond)
 }
 
-// A command that was posted, and panics at its shard, is answered: on this node and on
-// another.
+// A posted command that panics on its shard gets an error reply, whether the shard is local or remote.
 func TestPanicOfPostedCommand(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable)
@@ -53,14 +52,14 @@ func TestPanicOfPostedCommand(t *testing.T) {
 			})
 			for _, want := range []string{internal, "+OK", "$1", "+PONG"} {
 				if got := c.read(); got != want {
-					t.Errorf("at node %d: %q, want %q", at+1, got, want)
+					t.Errorf("shard on node %d: got %q, want %q", at+1, got, want)
 				}
 			}
 		}
 	})
 }
 
-// stumblingSaga is a command on keys, whose program panics.
+// registerPanickingSaga registers a multi-key command, STUMBLE, whose program panics.
 func registerPanickingSaga(t *testing.T) {
 	spec := command.Spec{
 		Name: "stumble", Group: command.GroupGeneric, Arity: -2, Keys: []command.KeySpec{
@@ -75,8 +74,7 @@ func registerPanickingSaga(t *testing.T) {
 	}})
 }
 
-// Where a command panics whose turn comes before replies of others are back, every
-// command has its own reply all the same.
+// If a command panics while earlier replies are pending, every command still gets its own reply, in order.
 func TestPanicWithRepliesPending(t *testing.T) {
 	registerPanickingSaga(t)
 	eachDriver(t, func(t *testing.T, portable bool) {
@@ -99,20 +97,20 @@ func TestPanicWithRepliesPending(t *testing.T) {
 	})
 }
 
-// lost are sagas that cannot be driven.
+// panickingSagas is a session.Sagas that panics when an event loop tries to coordinate a saga.
 type panickingSagas struct{ session.Sagas }
 
 func (panickingSagas) Drive(coordinator.Driver, uint64, *saga.Call, func(func())) { panic("stumbled") }
 func (panickingSagas) NewBatcher() *coordinator.Batcher                           { panic("stumbled") }
 
-// Where it is not known whether a command that has panicked will be answered, the
-// connection ends, and with no reply in another's place.
+// If a command panics after it may have been sent elsewhere, the connection is closed and no reply is sent out of
+// order.
 func TestPanicAfterDispatchClosesConnection(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		tc := newTestCluster(t, 2, portable)
 		srv := tc.nodes[0].Server
 		srv.Sagas = panickingSagas{srv.Sagas}
-		srv.Clients() // takes the lock under which clients come, so that theirs are the new ones
+		srv.Clients() // acquires the server's mutex, which publishes the change to new sessions
 		for _, busy := range []bool{true, false} {
 			c, remoteKey, localKey := tc.dial(0), keyAt(1, 1), keyAt(0, 1)
 			in := slices.Concat(encodeCommand("GET", localKey), encodeCommand("MGET", keyAt(3, 1), keyAt(2, 1)), encodeCommand("PING"))
@@ -122,7 +120,7 @@ func TestPanicAfterDispatchClosesConnection(t *testing.T) {
 			tc.withLockedShard(1, 1, func(waiting func(int)) {
 				c.send(in)
 				if b, err := io.ReadAll(c.in); len(b) > 0 && string(b) != "$-1\r\n" {
-					t.Errorf("then %q, %v", b, err)
+					t.Errorf("unexpected output %q (error: %v)", b, err)
 				}
 			})
 		}

@@ -10,27 +10,27 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// admission keeps clients, their commands, or the replies to them, back.
+// admission holds the state that rejects or delays clients, commands and replies.
 type admission struct {
-	draining      atomic.Bool // see Dismiss
-	reapingPaused atomic.Bool // ReapIdle does nothing, for DEBUG PAUSE-CRON
+	draining      atomic.Bool // see DrainClients
+	reapingPaused atomic.Bool // disables ReapIdle; set by DEBUG PAUSE-CRON
 	pause         atomic.Pointer[pause]
-	mu            sync.Mutex   // while pause is made longer
-	minInSync     atomic.Int32 // see directory.Spare
+	mu            sync.Mutex   // held while a pause is being extended
+	minInSync     atomic.Int32 // fewest in-sync replicas of any shard, from the topology
 	full          fullNodes
 	fullShards    fullShards
 	handoffs      handoffs
 	eviction      clientEviction
 }
 
-// pause is CLIENT PAUSE. Commands wait at the session that they have come to, unread.
+// pause is an active CLIENT PAUSE. Paused commands remain unconsumed in their session's input.
 type pause struct {
 	until      time.Time
-	writesOnly bool // only what may change something waits
+	writesOnly bool // only commands that may write are paused
 }
 
-// Pause keeps the commands of this node's clients back for d, or only those that may change something. As in Redis,
-// the longer and the stricter of two pauses holds.
+// PauseClients pauses the commands of this node's clients for d. If writesOnly is true, it pauses only commands that
+// may write. As in Redis, overlapping pauses combine to the later end time and the stricter mode.
 func (srv *Server) PauseClients(d time.Duration, writesOnly bool) {
 	a := &srv.admission
 	a.mu.Lock()
@@ -51,14 +51,14 @@ func (srv *Server) PauseClients(d time.Duration, writesOnly bool) {
 	})
 }
 
-// Unpause ends a pause.
+// UnpauseClients ends the current pause, if there is one.
 func (srv *Server) UnpauseClients() {
 	if srv.admission.pause.Swap(nil) != nil {
 		srv.resumePaused()
 	}
 }
 
-// pauseShards tells the shards whether there is a pause: their keys do not expire during one.
+// syncShardPause propagates the pause state to the shards, because keys do not expire during a pause.
 func (srv *Server) syncShardPause() {
 	srv.EachShard(func(e *engine.Engine) { e.KS.Paused = srv.admission.pause.Load() != nil })
 }
@@ -69,18 +69,18 @@ func (srv *Server) resumePaused() {
 		s.poster.postIfOpen(func() {
 			held := s.input.held
 			s.input.clearHeld(s)
-			if !held || s.Replies.len() > 0 { // the last reply resumes it
+			if !held || s.Replies.len() > 0 { // the last pending reply resumes the connection
 				return
 			}
 			if s.Conn.Resume(); s.input.heldArgs != nil {
-				s.Data(nil) // there may be no input behind it
+				s.Data(nil) // run the held command, because no further input may arrive
 			}
 		})
 	}
 }
 
-// heldBack tells whether a command must wait for the end of a pause. Then the connection is paused, and the command
-// is parsed again.
+// holdIfPaused reports whether a command must wait for the current pause to end. If so, it pauses the connection, and
+// the command is parsed again later.
 func (s *Session) holdIfPaused(args [][]byte) bool {
 	p := s.Server.admission.pause.Load()
 	if p == nil || !p.blocks(s, args) {
@@ -90,14 +90,14 @@ func (s *Session) holdIfPaused(args [][]byte) bool {
 		s.input.held, s.Conn.CloseOnHangup = true, true
 		s.Server.Stats.Blocked.Add(1)
 	}
-	if len(s.input.extents) > 0 { // large words cannot be parsed again
+	if len(s.input.extents) > 0 { // large arguments cannot be parsed again
 		s.input.heldArgs = slices.Clone(args)
 	}
 	s.Conn.Pause()
 	return true
 }
 
-// release notes that the session does not wait for the end of a pause any more.
+// clearHeld records that the session is no longer waiting for a pause to end.
 func (in *input) clearHeld(s *Session) {
 	if in.held {
 		in.held, s.Conn.CloseOnHangup = false, false
@@ -105,7 +105,8 @@ func (in *input) clearHeld(s *Session) {
 	}
 }
 
-// holds tells whether the command waits. What is refused is refused at once, and CLIENT UNPAUSE never waits.
+// blocks reports whether the pause applies to the command. Commands that would be rejected fail immediately, and CLIENT
+// UNPAUSE is never paused.
 func (p *pause) blocks(s *Session, args [][]byte) bool {
 	info, err := s.resolve(args)
 	if err != "" || info.FullName == "client|unpause" || s.Link.Is(RoleDownstream) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// BenchmarkPipeline is 16 commands on random keys that arrive together, of keyspaces of
-// which the first fits the processor's caches and the last does not.
+// BenchmarkPipeline measures pipelines of 16 commands on random keys. The smallest keyspace fits in the CPU caches and
+// the largest does not.
 func BenchmarkPipeline(b *testing.B) {
 	const (
 		length = 16
@@ -18,7 +18,7 @@ func BenchmarkPipeline(b *testing.B) {
 		for i := range keys {
 			c.run([]byte(encode(fmt.Sprintf("SET key:%012d %s", i, value))))
 		}
-		c.tick() // so that the node knows how many they are
+		c.tick() // updates the node's key count
 		for name, form := range map[string]string{"GET": "GET key:%012d", "SET": "SET key:%012d " + value} {
 			b.Run(fmt.Sprintf("%s/%d", name, keys), func(b *testing.B) {
 				rnd := rand.New(rand.NewPCG(1, 2))

@@ -11,28 +11,29 @@ import (
 	"github.com/troupedb/troupe/shard/command/acl"
 )
 
-// Port is one of the two ports at which a node serves clients. At the plain port it is a redis-server
-// that has the keys of all nodes. At the slots port it is a node of a Redis Cluster: cluster clients
-// ask every node and add up the answers, so it answers for itself only. Both ports take commands on
-// any key.
+// Port is a port on which a node serves clients. On the plain port, the node acts as a standalone Redis server that
+// holds the keys of the whole cluster. On the cluster-mode port, it acts as one node of a Redis Cluster and reports
+// only its own share, because cluster-mode clients query every node and combine the results. Both ports accept commands
+// for any key.
 type Port struct {
 	server *Server
 	Number int
-	// Cluster tells that clients here are to take the node for one of a Redis Cluster.
+	// ClusterMode is true if the node presents itself as a Redis Cluster node on this port.
 	ClusterMode bool
 	TLS         bool
 }
 
-// Ports are a node's ports. With cluster-enabled both are a Redis Cluster's, and may be the same.
+// Ports holds a node's ports. With cluster-enabled, both Plain and ClusterMode are in cluster mode, and they may be the
+// same port.
 type Ports struct {
 	Plain, ClusterMode Port
-	Secure             Port         // tls-port: as Plain, and TLS tells whether there is one
-	Console            atomic.Int32 // of the page for people, 0: there is none
+	Secure             Port         // tls-port; behaves like Plain, and is enabled if its TLS field is set
+	Console            atomic.Int32 // the web console's port, or 0 if it is disabled
 	// Target is the address that suggested commands use. See Server.Target.
 	Target suggest.Target
 }
 
-// ConsoleScheme returns what the address of the node's page begins with. The page speaks TLS if a port for clients does.
+// ConsoleScheme returns the scheme prefix of the console's URL. The console uses TLS if any client port does.
 func (p *Ports) ConsoleScheme() string {
 	if p.Secure.TLS || p.ClusterMode.TLS {
 		return "https://"
@@ -40,23 +41,25 @@ func (p *Ports) ConsoleScheme() string {
 	return "http://"
 }
 
-// SetPorts sets the ports, before there are clients.
+// SetPorts sets the client ports. Call it before any client connects.
 func (srv *Server) SetPorts(plain, clusterMode int, clusterEnabled bool) {
 	srv.Ports.Plain, srv.Ports.ClusterMode = Port{server: srv, Number: plain, ClusterMode: clusterEnabled}, Port{server: srv, Number: clusterMode, ClusterMode: true}
 	srv.Ports.Secure = Port{server: srv, Number: plain, ClusterMode: clusterEnabled}
 }
 
-// Open is the netloop.Opener of the port's clients.
+// Open is the eventloop.Opener for clients of this port.
 func (p *Port) Open(c *eventloop.Conn, w any) eventloop.Session {
 	return p.open(c, w, isLocal(c), nil)
 }
 
-// OpenVerified is Open for a client that has shown a valid certificate, which protects the node as a password does.
+// OpenVerified is like Open, for a client that has presented a valid certificate. The certificate satisfies protected
+// mode in the same way as a password.
 func (p *Port) OpenVerified(c *eventloop.Conn, w any) eventloop.Session {
 	return p.open(c, w, true, nil)
 }
 
-// open opens a session. Protected mode does not refuse a trusted client. user is who it is logged in as, or nil.
+// open creates a session. A trusted client is exempt from protected mode. If user is not nil, the session starts out
+// authenticated as that user.
 func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) eventloop.Session {
 	srv := p.server
 	if srv.Loading() != "" {
@@ -70,7 +73,8 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) even
 	limits := srv.Limits.Load()
 	if limits.ProtectedMode && limits.Users.NoAuthRequired() && srv.NonLoopback && !trusted {
 		srv.Stats.Rejected.Add(1)
-		c.W.Error(cmp.Or(srv.Loading(), errProtected)) // the cluster may have a password
+		// While loading, the node may not know the cluster's password yet.
+		c.W.Error(cmp.Or(srv.Loading(), errProtected))
 		return nil
 	}
 	s := newSession(p, c, w.(*worker))
@@ -89,7 +93,7 @@ func (p *Port) open(c *eventloop.Conn, w any, trusted bool, user *acl.User) even
 	return s
 }
 
-// Mode is what INFO and HELLO call the node at this port.
+// Mode returns the server mode that INFO and HELLO report on this port.
 func (p *Port) Mode() string {
 	if p.ClusterMode {
 		return "cluster"
@@ -97,8 +101,7 @@ func (p *Port) Mode() string {
 	return "standalone"
 }
 
-// Setting returns the value of a setting that differs from port to port; ok is false
-// for all others.
+// Setting returns the value of a setting that depends on the port. ok is false for all other settings.
 func (p *Port) Setting(name string) (value string, ok bool) {
 	switch name {
 	case "port":
@@ -112,5 +115,5 @@ func (p *Port) Setting(name string) (value string, ok bool) {
 	return "", false
 }
 
-// OfNode tells whether a command at this port concerns this node alone.
+// NodeScoped reports whether cmd applies only to this node when it is received on this port.
 func (p *Port) NodeScoped(cmd *command.Info) bool { return p.ClusterMode && cmd.NodeScoped }

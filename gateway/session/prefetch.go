@@ -9,30 +9,30 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// prefetched are commands on one key each that have arrived together in one turn. The session parses them before it runs
-// the first one, so that the memory of all their keys is prefetched together.
+// lookahead holds single-key commands that arrived together in one iteration. The session parses them before it runs
+// the first one, so that the memory of all their keys can be prefetched at once.
 type lookahead struct {
 	list     [shard.MaxPrefetch - 1]parsedCommand
-	at, n    int // list[at:n] are to be run
+	at, n    int // list[at:n] has yet to run
 	args     [][]byte
-	peakArgs int // words there were at a time since forget
+	peakArgs int // highest length of args since releaseArgs
 	keys     shard.Prefetcher
 }
 
 type parsedCommand struct {
 	args [][]byte
-	size int // in the input
+	size int // length of the command in the input, in bytes
 }
 
 const (
-	// keptPrefetchWords is the most words whose memory is kept between turns.
+	// maxReusedPrefetchArgs is the largest argument capacity that is kept between iterations.
 	maxReusedPrefetchArgs = 4096
-	// maxPrefetchWords is how many words may be parsed before the first command runs. Lookups are only a small part of the
-	// time of commands with more words.
+	// maxPrefetchArgs limits the number of arguments parsed before the first command runs. For commands with more
+	// arguments, key lookups are only a small part of the cost.
 	maxPrefetchArgs = 512
 )
 
-// end forgets the commands that have not run: they are parsed again from the input.
+// reset discards the commands that have not run. They are parsed again from the input later.
 func (a *lookahead) reset() {
 	if a.n == 0 {
 		return
@@ -42,7 +42,7 @@ func (a *lookahead) reset() {
 	a.releaseArgs()
 }
 
-// forget drops the words, whose memory the input owns.
+// releaseArgs drops the references to the arguments, whose memory belongs to the input buffer.
 func (a *lookahead) releaseArgs() {
 	clear(a.args[:min(a.peakArgs, cap(a.args))])
 	if a.peakArgs = 0; cap(a.args) > maxReusedPrefetchArgs {
@@ -50,7 +50,8 @@ func (a *lookahead) releaseArgs() {
 	}
 }
 
-// next is the parser's Next, but also parses and prefetches for the commands behind the next one.
+// nextCommand returns the next command, like the parser's Next. It also parses ahead and prefetches the keys of the
+// commands that follow.
 func (s *Session) nextCommand(in []byte) (args [][]byte, n int, err *resp.ProtocolError) {
 	if args = s.input.heldArgs; args != nil {
 		s.input.heldArgs = nil
@@ -71,7 +72,7 @@ func (s *Session) nextCommand(in []byte) (args [][]byte, n int, err *resp.Protoc
 	return args, n, err
 }
 
-// read parses the commands on one key that in begins with.
+// parse parses the run of single-key commands at the start of in.
 func (a *lookahead) parse(s *Session, in []byte) {
 	a.at, a.n, a.args = 0, 0, a.args[:0]
 	for a.n < len(a.list) && len(a.args) < maxPrefetchArgs {
@@ -88,8 +89,8 @@ func (a *lookahead) parse(s *Session, in []byte) {
 	}
 }
 
-// add notes the key of a command, if it is on this node. It is false if the command is not on one key: it may change
-// how the commands behind it are parsed.
+// addKey queues a command's key for prefetching if the key is on this node. It returns false for anything but a
+// single-key command, because such a command may change how the following ones are parsed.
 func (a *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 	info := env.Table.Lookup(args[0])
 	if info == nil {
@@ -106,7 +107,7 @@ func (a *lookahead) addKey(env *saga.Env, db int, args [][]byte) bool {
 	return true
 }
 
-// Arrived implements netloop.Handler: it prefetches the memory of the keys of several clients' first commands.
+// Prefetch implements eventloop.Handler. It prefetches the keys of the first command of each client that has input.
 func (srv *Server) Prefetch(w any, list []eventloop.Input) {
 	if !srv.Env.Cold.Load() {
 		return
@@ -115,7 +116,7 @@ func (srv *Server) Prefetch(w any, list []eventloop.Input) {
 	for i := range list {
 		s, ok := list[i].Session.(*Session)
 		if !ok || s.tx.queue != nil {
-			continue // a stream of another node, which prepares for its own, or a transaction
+			continue // a peer connection, which does its own prefetching, or a client in MULTI
 		}
 		args, size := resp.ParseComplete(a.args[:0], list[i].In, &s.input.limits)
 		a.peakArgs = max(a.peakArgs, len(args))

@@ -8,8 +8,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// TestExpensiveRequestIsNotRetriedAfterFailover checks that cheap reads that were in flight at a failed node are served
-// by the promoted replica, but expensive ones are not, because they may have caused the failure.
+// Cheap reads that were in flight on a failed node are served by the promoted replica. Expensive ones are not retried,
+// because they may have caused the failure.
 func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 	tc := newTestCluster(t, 3, false)
 	tc.change(func(d *topology.Topology) {
@@ -41,7 +41,7 @@ func TestExpensiveRequestIsNotRetriedAfterFailover(t *testing.T) {
 			tc.await(c.name, func() bool { return tc.nodes[1].Server.PeerNet.Served() > before })
 		}
 		go func() { defer close(stopped); tc.stop(1) }()
-		tc.await("the end of the peer connection", func() bool { return !tc.nodes[0].Connected(2) })
+		tc.await("the peer connection to close", func() bool { return !tc.nodes[0].Connected(2) })
 	})
 	<-stopped
 	tc.change(func(d *topology.Topology) {

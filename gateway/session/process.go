@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Data implements netloop.Session: it runs the commands in the input until there is no whole one
-// left, the connection is paused, or there is too much unsent output.
+// Data implements eventloop.Session. It runs the commands in the input until no complete command remains, the
+// connection is paused, or there is too much unsent output.
 func (s *Session) Data(in []byte) (consumed int) {
 	if s.Server.loading.reason.Load() != nil {
 		s.Server.loading.mu.RLock()
@@ -21,7 +21,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 	s.input.clearHeld(s)
 	s.input.lastActive = s.w.clock()
 	if s.poster.invalidations.pending.Load() {
-		s.flushInvalidations() // what was known before the commands came, before their replies
+		s.flushInvalidations() // invalidations that predate the commands must precede their replies
 	}
 	start := len(s.Conn.W.Buf)
 	s.input.size = len(in)
@@ -38,7 +38,7 @@ func (s *Session) Data(in []byte) (consumed int) {
 		consumed += n
 	}
 	if s.Replies.len() > 0 {
-		s.Replies.pauseUntilDrained() // it bounds what is in flight, and a client that hangs up still gets its replies
+		s.Replies.pauseUntilDrained() // bounds the commands in flight, and lets a half-closed client get its replies
 	}
 	if s.Server.admission.draining.Load() && consumed == len(in) && len(s.Conn.W.Buf) > 0 {
 		s.closeIfDone()
@@ -52,8 +52,8 @@ func (s *Session) Data(in []byte) (consumed int) {
 	return consumed
 }
 
-// work runs the commands in the input. done is false after a command that has panicked: it was
-// consumed and answered, and work must be called again for the commands behind it.
+// runCommands runs the commands in the input. done is false if a command panicked. That command has been consumed and
+// answered, and runCommands must be called again for the remaining ones.
 func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 	at := replyPosition{start: noCommand}
 	defer func() {
@@ -65,7 +65,7 @@ func (s *Session) runCommands(in []byte) (consumed int, done bool) {
 		s.Replies.flushReady()
 		args, n, err := s.nextCommand(in[consumed:])
 		if s.Replies.len() > 0 && (err != nil || len(args) > 0 && !s.inflight.canPipeline(args)) {
-			s.Replies.pauseUntilDrained() // the command is parsed again when all replies before its own are there
+			s.Replies.pauseUntilDrained() // the command is parsed again once all earlier replies have arrived
 			return consumed, true
 		}
 		if s.Server.admission.pause.Load() != nil && err == nil && len(args) > 0 && s.holdIfPaused(args) {
@@ -99,7 +99,8 @@ func (s *Session) protocolError(err *resp.ProtocolError) {
 	switch loading := s.Server.Loading(); {
 	case err.Silent():
 		s.Server.Stats.QueryDisconnects.Add(1)
-	case unauth && loading != "" && s.input.settings.Users.NoAuthRequired(): // the cluster may want no password, so the client is to try again
+	case unauth && loading != "" && s.input.settings.Users.NoAuthRequired():
+		// The cluster may not require a password, so ask the client to retry.
 		s.Conn.W.Error(loading)
 	default:
 		s.Conn.W.Buf = err.AppendReply(s.Conn.W.Buf)
@@ -107,7 +108,7 @@ func (s *Session) protocolError(err *resp.ProtocolError) {
 	s.Conn.CloseAfterReply()
 }
 
-// command runs one command. CLIENT REPLY decides whether the client gets the reply.
+// handleCommand runs one command. CLIENT REPLY determines whether the client receives the reply.
 func (s *Session) handleCommand(args [][]byte) {
 	out := s.Replies.out()
 	start, errs := len(out.Buf), out.Errs
@@ -126,11 +127,11 @@ func (s *Session) handleCommand(args [][]byte) {
 	if out.Errs > errs {
 		s.w.countErrors(info, out.Buf[start:], out.Errs-errs)
 	}
-	if !s.Conn.Paused() { // else answer calls it
+	if !s.Conn.Paused() { // otherwise replyAndResume applies the mode
 		s.Replies.applyReplyMode()
 	}
 	if s.Caching && s.tx.queue == nil && (info == nil || !strings.HasPrefix(info.FullName, "client|")) {
-		s.Caching = false // CLIENT CACHING was for this command
+		s.Caching = false // CLIENT CACHING applies to a single command
 	}
 	s.Replies.markImmediate()
 }
@@ -147,7 +148,7 @@ func errSubscribed(name string) reply.Error {
 		"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 }
 
-// resolve finds the command that args name, or the error with which it is refused.
+// resolve looks up the command named by args. It returns an error if the command must be rejected.
 func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	info := s.Server.Table.Lookup(args[0])
 	if info == nil || len(info.Subs()) > 0 || !info.AcceptsArgCount(len(args)) {
@@ -182,7 +183,7 @@ func (s *Session) resolve(args [][]byte) (*command.Info, reply.Error) {
 	return info, ""
 }
 
-// refuse answers with an error. It makes an open transaction fail; a refused EXEC ends the transaction.
+// reject replies with an error and marks an open transaction as failed. Rejecting EXEC discards the transaction.
 func (s *Session) reject(info *command.Info, err reply.Error) {
 	if s.tx.queue != nil {
 		s.tx.queue.failed = true
@@ -194,7 +195,7 @@ func (s *Session) reject(info *command.Info, err reply.Error) {
 			s.tx.unwatch()
 			err = errExecAbort(err)
 		}
-		// Redis runs WATCH while it loads, so a client does not expect its EXEC to be unguarded after this refusal.
+		// Redis allows WATCH while loading, so a client would not expect this rejection to leave its EXEC unguarded.
 		if info.Spec == &watchSpec && s.tx.queue == nil && strings.HasPrefix(string(err), "LOADING") {
 			s.tx.watchError = err
 		}

@@ -17,30 +17,31 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Clients, scripts and counters are not in shards: each node has its own. A command that concerns those of
-// the whole cluster does this node's part and asks the other nodes for theirs. The question is the command
-// itself; it runs there without a session (Command.Here), and so asks no further.
+// Clients, scripts and counters are not stored in shards; each node has its own. A command that covers them for the
+// whole cluster does this node's part and queries the other nodes for theirs. The query consists of the command itself.
+// The peer runs it without a session (see Command.ForPeer), so a query never triggers further queries.
 
-// topicAsk is the topic of these questions.
+// topicQuery is the peer message topic for queries.
 const topicQuery peer.Topic = 'A'
 
-// askPatience is how long answers are waited for. It is longer than a lease lasts (catalog.DownAfter), which FUNCTION LOAD
-// relies on.
+// queryTimeout is how long a query waits for responses. It must be longer than a lease (catalog.DownAfter), because
+// FUNCTION LOAD relies on an unresponsive node having lost its lease by then.
 const queryTimeout = 3 * time.Second
 
-// HereHandler runs this node's part of a command for another node, on an event loop. It must not keep args.
+// PeerHandler runs this node's part of a command on behalf of a peer. It runs on an event loop and must not retain
+// args.
 type PeerHandler func(srv *Server, args [][]byte, w *reply.Writer)
 
-// Told is a node's answer to a question.
+// PeerReply is one node's response to a query.
 type PeerReply struct {
 	From  topology.MemberNumber
-	Reply []byte // nil: it has not answered, or has failed with an internal error
+	Reply []byte // nil if the node did not respond or failed with an internal error
 }
 
-// Answers has an element for each node that was asked, in their order.
+// PeerReplies holds one element for each node that was queried, in the order in which the nodes were given.
 type PeerReplies []PeerReply
 
-// Each calls f with each answer.
+// Each calls f with each response, skipping the nodes that did not respond.
 func (a PeerReplies) Each(f func(from topology.MemberNumber, v reply.Value)) {
 	for i := range a {
 		if a[i].Reply != nil {
@@ -50,13 +51,13 @@ func (a PeerReplies) Each(f func(from topology.MemberNumber, v reply.Value)) {
 	}
 }
 
-// Sum adds up answers that are integers.
+// Sum returns the sum of the integer responses.
 func (a PeerReplies) Sum() (sum int64) {
 	a.Each(func(_ topology.MemberNumber, v reply.Value) { sum += v.Int })
 	return sum
 }
 
-// Silent names the nodes that have not answered, "" if all have.
+// Unresponsive returns a comma-separated list of the nodes that did not respond, or "" if all did.
 func (srv *Server) Unresponsive(a PeerReplies) string {
 	var names []string
 	for i := range a {
@@ -72,13 +73,12 @@ func (srv *Server) Unresponsive(a PeerReplies) string {
 	return strings.Join(names, ", ")
 }
 
-// newClientID returns a number that no other client of the cluster has, and that is
-// larger than those of this node's earlier ones.
+// newClientID returns an ID that is unique in the cluster and greater than all IDs that this node has issued before.
 func (srv *Server) newClientID() uint64 {
 	return srv.nextID.Add(1)<<clientNodeBits | uint64(srv.Env.Topology.Load().Self)
 }
 
-// clientNodeBits is how many low bits of a client's number are its node's.
+// clientNodeBits is the number of low bits of a client ID that hold the node number.
 const clientNodeBits = 10
 
 // NodeOfClient returns the number of the node that a client is connected to.
@@ -86,7 +86,7 @@ func NodeOfClient(id int64) topology.MemberNumber {
 	return topology.MemberNumber(id & (1<<clientNodeBits - 1))
 }
 
-// Others returns the other nodes of the cluster, without those that are down.
+// Peers returns the other nodes of the cluster, excluding those that are down.
 func (srv *Server) Peers() (peers []topology.MemberNumber) {
 	d := srv.Env.Topology.Load()
 	if len(d.Members) < 2 || srv.PeerNet == nil {
@@ -100,14 +100,14 @@ func (srv *Server) Peers() (peers []topology.MemberNumber) {
 	return peers
 }
 
-// unknownElsewhere tells whether a command concerns all nodes, and one of them does not know it.
+// unknownElsewhere reports whether cmd must run on all nodes but is not supported by one of them.
 func (srv *Server) unknownElsewhere(cmd *command.Info) bool {
 	d := srv.Env.Topology.Load()
 	return d.MixedVersions && srv.commands[cmd.ID].ForPeer != nil &&
 		slices.ContainsFunc(srv.Peers(), func(n topology.MemberNumber) bool { return d.LacksCommand(n, cmd.Number) })
 }
 
-// AttachStreams sets the server's streams to other nodes, before they are opened.
+// AttachPeerNet connects the server to the peer network. Call it before any peer connection is opened.
 func (srv *Server) AttachPeerNet(n *peer.Network) {
 	srv.PeerNet = n
 	n.Listen(topicScriptCalls, srv.scriptCallsListener())
@@ -120,7 +120,7 @@ func (srv *Server) AttachPeerNet(n *peer.Network) {
 	})
 }
 
-// hear answers a question.
+// serveQuery runs a peer's query and returns the response.
 func (srv *Server) serveQuery(content []byte) (out []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -140,8 +140,8 @@ func (srv *Server) serveQuery(content []byte) (out []byte, err error) {
 	return w.Buf, nil
 }
 
-// Ask asks nodes for their part of a command. then is called once, on any goroutine: when all have answered,
-// when enough is true for an answer, or after askPatience.
+// Query asks the given nodes for their part of a command. It calls then exactly once, on any goroutine, as soon as all
+// nodes have responded, enough returns true for a response, or queryTimeout has elapsed. enough may be nil.
 func (srv *Server) Query(to []topology.MemberNumber, cmd *command.Info, args [][]byte, enough func(reply.Value) bool, then func(PeerReplies)) {
 	if len(to) == 0 {
 		then(nil)
@@ -154,7 +154,7 @@ func (srv *Server) Query(to []topology.MemberNumber, cmd *command.Info, args [][
 	}
 }
 
-// gathering collects the answers to a question.
+// pendingQuery collects the responses to a query.
 type pendingQuery struct {
 	enough func(reply.Value) bool
 	then   func(PeerReplies)
@@ -209,7 +209,7 @@ func (g *pendingQuery) finish() {
 	}
 }
 
-// A question is the command's number and its length-prefixed words.
+// appendQuery encodes a query as the command's number followed by its length-prefixed arguments.
 func appendQuery(dst []byte, cmd *command.Info, args [][]byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(cmd.Number))
 	for _, a := range args {
@@ -218,7 +218,7 @@ func appendQuery(dst []byte, cmd *command.Info, args [][]byte) []byte {
 	return dst
 }
 
-var errMalformedQuery = errors.New("malformed question")
+var errMalformedQuery = errors.New("malformed peer query")
 
 func parseQuery(b []byte) (id uint64, args [][]byte, err error) {
 	id, n := binary.Uvarint(b)
@@ -236,8 +236,9 @@ func parseQuery(b []byte) (id uint64, args [][]byte, err error) {
 	return id, args, nil
 }
 
-// AskOthers asks all other nodes for their part of the command, unless it concerns this node alone. The client
-// waits. When they have answered, then writes the reply.
+// QueryPeers asks all other nodes for their part of the command, unless the command is scoped to this node. The client
+// is paused until they have responded. The then callback writes the reply. Inside a transaction or script, no node is
+// queried.
 func (r *LocalCall) QueryPeers(s *Session, then func(r *LocalCall, a PeerReplies)) {
 	var peers []topology.MemberNumber
 	if !s.Port.NodeScoped(r.Cmd) {
@@ -246,7 +247,7 @@ func (r *LocalCall) QueryPeers(s *Session, then func(r *LocalCall, a PeerReplies
 	r.QueryNodes(s, peers, r.Args, then)
 }
 
-// AskNodes is AskOthers for some nodes, with other words.
+// QueryNodes is like QueryPeers, but queries the given nodes with the given arguments.
 func (r *LocalCall) QueryNodes(s *Session, to []topology.MemberNumber, args [][]byte, then func(r *LocalCall, a PeerReplies)) {
 	if len(to) == 0 || r.Tx != nil {
 		then(r, nil)
@@ -258,7 +259,8 @@ func (r *LocalCall) QueryNodes(s *Session, to []topology.MemberNumber, args [][]
 	}, func(r *LocalCall, v any) { then(r, v.(PeerReplies)) })
 }
 
-// AskUntil repeats AskOthers until good is true for the answers, or askPatience is over.
+// QueryUntil queries all other nodes repeatedly, until satisfied returns true for their responses or queryTimeout has
+// elapsed.
 func (r *LocalCall) QueryUntil(s *Session, args [][]byte, satisfied func(a PeerReplies) bool, then func(r *LocalCall, a PeerReplies)) {
 	to := s.Server.Peers()
 	cmd, owned := r.Cmd, argbuf.Clone(args)
@@ -278,9 +280,10 @@ func (r *LocalCall) QueryUntil(s *Session, args [][]byte, satisfied func(a PeerR
 	}, func(r *LocalCall, v any) { then(r, v.(PeerReplies)) })
 }
 
-// Later pauses the client and calls start, whose work must call done once, on any goroutine. then gets the
-// result, with a call that owns its memory, and writes the reply. It runs on the session's loop, even if the
-// connection has ended. Calls in transactions and scripts must not use Later, see splice.
+// Async pauses the client and calls start, which must arrange for done to be called exactly once, on any goroutine. The
+// then callback receives the result, together with a call that owns its memory, and writes the reply. It runs on the
+// session's event loop, and runs even if the connection has closed. Calls inside transactions and scripts must not use
+// Async; see transaction.postpone.
 func (r *LocalCall) Async(s *Session, start func(done func(any)), then func(r *LocalCall, v any)) {
 	owned := &LocalCall{Cmd: r.Cmd, Args: argbuf.Clone(r.Args), Out: &reply.Writer{Proto: r.Out.Proto}, DB: r.DB, done: r.done}
 	if owned.done == nil {
@@ -297,11 +300,11 @@ func (r *LocalCall) Async(s *Session, start func(done func(any)), then func(r *L
 	})
 }
 
-// untilEvery is how often Until looks.
+// waitPollInterval is how often WaitUntil checks its condition.
 const waitPollInterval = 20 * time.Millisecond
 
-// Until makes the client wait until ready is true, for a timeout at most, 0: none. then writes the reply. Calls in
-// transactions and scripts do not wait.
+// WaitUntil blocks the client until ready returns true or the timeout expires, and then calls then to write the reply.
+// A timeout of 0 means no limit. Calls inside transactions and scripts do not wait.
 func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Duration, then func(r *LocalCall)) {
 	if ready() || r.Tx != nil {
 		then(r)
@@ -332,7 +335,8 @@ func (r *LocalCall) WaitUntil(s *Session, ready func() bool, timeout time.Durati
 	})
 }
 
-// Delegate answers a local command, outside of transactions and scripts, by a call that spans shards.
+// Delegate completes a local command by running a multi-shard call and using its reply. It must not be used inside a
+// transaction or script.
 func (r *LocalCall) Delegate(s *Session, call *saga.Call) {
 	r.async = true
 	s.router.runCall(call, r.done)

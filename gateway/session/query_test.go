@@ -22,12 +22,12 @@ func TestQueryEncoding(t *testing.T) {
 		}
 		for i := range got {
 			if !bytes.Equal(got[i], encoded[i]) {
-				t.Errorf("word %d of %q: %q", i, args, got[i])
+				t.Errorf("argument %d of %q: got %q", i, args, got[i])
 			}
 		}
 		if len(args) > 0 && len(args[len(args)-1]) > 0 {
 			if _, _, err := parseQuery(b[:len(b)-1]); err == nil {
-				t.Errorf("%q: a cut question is taken", args)
+				t.Errorf("%q: a truncated query was accepted", args)
 			}
 		}
 	}
@@ -44,12 +44,12 @@ func FuzzParseQuery(f *testing.F) {
 			size += len(a)
 		}
 		if err == nil && size > len(b) {
-			t.Errorf("%q has %d bytes of words", b, size)
+			t.Errorf("%q yields %d bytes of arguments", b, size)
 		}
 	})
 }
 
-// What nodes answer counts once, until it is enough.
+// A query completes exactly once, as soon as all nodes have responded or one response is sufficient.
 func TestPendingQueryCompletesOnce(t *testing.T) {
 	intReply := func(n int64) []byte {
 		w := reply.Writer{}
@@ -59,12 +59,12 @@ func TestPendingQueryCompletesOnce(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		enough  func(reply.Value) bool
-		answers []int64 // -1: none
+		answers []int64 // -1 means no response
 		sum     int64
-		after   int // how many answers it takes
+		after   int // number of responses after which the query completes
 	}{
 		{"all", nil, []int64{1, 2, 4}, 7, 3},
-		{"one is silent", nil, []int64{1, -1, 4}, 5, 3},
+		{"one node fails", nil, []int64{1, -1, 4}, 5, 3},
 		{"enough", func(v reply.Value) bool { return v.Int == 2 }, []int64{1, 2, 4}, 3, 2},
 	} {
 		called := 0
@@ -72,11 +72,11 @@ func TestPendingQueryCompletesOnce(t *testing.T) {
 		g := newPendingQuery([]topology.MemberNumber{1, 2, 3}, c.enough, func(a PeerReplies) { called, got = called+1, a })
 		for i, n := range c.answers {
 			if (called > 0) != (i >= c.after) {
-				t.Errorf("%s: called %d times after %d answers", c.name, called, i)
+				t.Errorf("%s: called %d times after %d responses", c.name, called, i)
 			}
 			g.addReply(i, intReply(n), n >= 0)
 		}
-		g.finish() // the timer
+		g.finish() // simulates the timeout
 		if called != 1 || got.Sum() != c.sum {
 			t.Errorf("%s: called %d times, sum %d", c.name, called, got.Sum())
 		}
@@ -86,7 +86,7 @@ func TestPendingQueryCompletesOnce(t *testing.T) {
 func TestSkipValue(t *testing.T) {
 	for _, v := range []string{"+OK\r\n", "$-1\r\n", "*-1\r\n", "_\r\n", "*2\r\n*1\r\n$1\r\na\r\n:1\r\n", "%1\r\n+a\r\n*0\r\n", "=5\r\ntxt:a\r\n"} {
 		if got := skipValue([]byte(v + ":7\r\n")); string(got) != ":7\r\n" {
-			t.Errorf("%q leaves %q", v, got)
+			t.Errorf("after skipping %q, the rest is %q", v, got)
 		}
 	}
 }

@@ -7,31 +7,30 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// A panic is a defect that at most one client may notice: it is logged and counted, and the loop goes
-// on with its other clients.
+// A panic is a bug that must affect at most one client. It is logged and counted, and the event loop continues to serve
+// its other clients.
 
-// noCommand is the start of the reply while no command runs.
+// noCommand is the value of replyPosition.start while no command is running.
 const noCommand = -1
 
-// Recovered records a panic: its trace goes to the log, the count to INFO.
+// RecordPanic logs a recovered panic with its stack trace and counts it for INFO.
 func (srv *Server) RecordPanic(p any) {
 	slog.Error("command panicked", "panic", p, "stack", string(debug.Stack()))
 	srv.Stats.Recovered.Add(1)
 }
 
-// spot is where the reply of the running command belongs.
+// replyPosition identifies where the reply of the running command belongs.
 type replyPosition struct {
-	start  int    // where it begins, or noCommand
-	ticket uint64 // of the next reply that will be awaited
+	start  int    // offset in the output, or noCommand
+	ticket uint64 // the next ticket at the time the command started
 }
 
-// spot returns where the reply of the next command belongs.
+// position returns where the reply of the next command belongs.
 func (r *Replies) position() replyPosition { return replyPosition{len(r.out().Buf), r.nextTicket()} }
 
-// panicked answers the command that has panicked, whose reply belongs at this spot. Without a command
-// the input cannot be trusted, and the connection is closed after an error. If the command was sent
-// elsewhere before it panicked, or has paused the connection, a second reply might come: then the
-// connection is closed at once.
+// handlePanic replies with an error, at the given position, to the command that panicked. If no command was running,
+// the input cannot be trusted, so the connection is closed after the error. If the command was already sent elsewhere
+// or has paused the connection, a second reply could follow, so the connection is closed immediately.
 func (s *Session) handlePanic(p any, at replyPosition) {
 	s.Server.RecordPanic(p)
 	switch {
@@ -51,7 +50,7 @@ func (s *Session) handlePanic(p any, at replyPosition) {
 	}
 }
 
-// failedIn replaces what a handler that panicked has written by an error.
+// replaceWithError discards the output that a failed handler wrote from offset start, and writes an error instead.
 func (r *router) replaceWithError(out *reply.Writer, start int, reason reply.Error) {
 	r.unlockShard()
 	out.EndLimit()

@@ -15,34 +15,34 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Replication with Redis servers: they may be replicas of the cluster (gateway/redisync/downstream), and the cluster may follow one as its
-// master (gateway/redisync/upstream).
+// Replication with Redis servers: they may be replicas of the cluster (gateway/redisync/downstream), and the cluster
+// may follow one as its master (gateway/redisync/upstream).
 
-// Role is what a connection is for.
+// ConnRole is the role of a connection in replication.
 type ConnRole uint8
 
 const (
 	RoleClient     ConnRole = iota
-	RoleDownstream          // it gets the replication stream
-	RoleUpstream            // it brings the commands of the master that the cluster follows
+	RoleDownstream          // receives the replication stream
+	RoleUpstream            // delivers the commands of the upstream server
 )
 
-// ReplicationLink is what a connection has to do with replication.
+// ReplicationLink holds the replication state of a connection.
 type ReplicationLink struct {
 	Role ConnRole
-	// Host, Port, RDBOnly and NoKeys are what REPLCONF has said.
+	// Host, Port, RDBOnly and NoKeys are set by REPLCONF.
 	Host            string
 	Port            int
 	RDBOnly, NoKeys bool
-	Closed          func() // is called at the end of the connection; it may be nil
+	Closed          func() // called when the connection closes; may be nil
 }
 
-// Is tells whether the connection has this role. l may be nil.
+// Is reports whether the connection has role r. A nil link has RoleClient.
 func (l *ReplicationLink) Is(r ConnRole) bool {
 	return l == nil && r == RoleClient || l != nil && l.Role == r
 }
 
-// LinkOf returns a copy of the session's Link.
+// LinkCopy returns a copy of the session's Link, or the zero value if it has none.
 func (s *Session) LinkCopy() ReplicationLink {
 	if s.Link == nil {
 		return ReplicationLink{}
@@ -50,30 +50,31 @@ func (s *Session) LinkCopy() ReplicationLink {
 	return *s.Link
 }
 
-// Replicas are the Redis servers that follow the cluster at this node. Any goroutine may call its methods.
+// Downstreams represents the downstream Redis servers that are connected to this node. It is safe for concurrent use.
 type Downstreams interface {
-	// Status returns them, the oldest first.
+	// Status returns the state of each server, oldest first, and the synchronization counters.
 	Status() ([]DownstreamStatus, SyncCounts)
-	// Acknowledged asks them to acknowledge all writes so far. count returns how many have.
+	// Acknowledged asks the servers to acknowledge all writes so far. The count function returns how many have done so.
 	Acknowledged() (count func() int)
-	// BufferedBytes returns the size of the changes that are kept for them, including those that have disconnected.
+	// BufferedBytes returns the size of the changes retained for the servers, including servers that have disconnected.
 	BufferedBytes() int64
 }
 
-// ReplicaStatus is what INFO shows of a replica.
+// DownstreamStatus holds the fields that INFO reports for a downstream server.
 type DownstreamStatus struct {
 	Host          string
 	Port          int
 	State         string
-	ID            string        // of its stream
-	Offset, Acked int64         // how many bytes the stream has, and how many of them the replica has acknowledged
-	Lag           time.Duration // since its last acknowledgement
+	ID            string        // replication ID of its stream
+	Offset, Acked int64         // bytes written to the stream, and bytes acknowledged
+	Lag           time.Duration // time since its last acknowledgement
 }
 
-// SyncCounts counts how replicas have begun.
+// SyncCounts counts the full and partial synchronizations of downstream servers.
 type SyncCounts struct{ Full, Resumed, ResumeFailures uint64 }
 
-// Add counts a replica, which may have asked to resume.
+// Add counts one synchronization. asked is true if the server requested a partial resynchronization, and resumed is
+// true if it got one.
 func (c *SyncCounts) Add(resumed, asked bool) {
 	if resumed {
 		c.Resumed++
@@ -84,31 +85,31 @@ func (c *SyncCounts) Add(resumed, asked bool) {
 	}
 }
 
-// Replication are the settings of replication.
+// Replication holds the replication settings.
 type Replication struct {
-	MinReplicas            int           // min-replicas-to-write, 0: any number will do
+	MinReplicas            int           // min-replicas-to-write; 0 disables the check
 	PingPeriod             time.Duration // repl-ping-replica-period
 	Timeout                time.Duration // repl-timeout
-	BacklogTTL             time.Duration // repl-backlog-ttl, 0: for ever
-	Upstream               *Upstream     // nil: the cluster follows none
-	MasterUser, MasterAuth string        // for a master whose URL names none
+	BacklogTTL             time.Duration // repl-backlog-ttl; 0 means forever
+	Upstream               *Upstream     // nil unless an import is in progress
+	MasterUser, MasterAuth string        // used if the upstream URL has no credentials
 	ReadOnly               bool          // replica-read-only
 	ServeStale             bool          // replica-serve-stale-data
 }
 
-// Master is what the cluster follows. The catalog has it as JSON.
+// Upstream describes the source of an import. It is stored in the catalog as JSON.
 type Upstream struct {
-	ID    string                `json:"id"`   // is another one for each import
-	Node  topology.MemberNumber `json:"node"` // that has the link
-	URL   string                `json:"url"`  // with its password; empty: files that a client sends
+	ID    string                `json:"id"`   // unique for each import
+	Node  topology.MemberNumber `json:"node"` // the node that runs the import
+	URL   string                `json:"url"`  // includes the password; empty when a client uploads files
 	Host  string                `json:"host"`
 	Port  int                   `json:"port"`
-	State UpstreamState         `json:"-"` // as its node has said last
+	State UpstreamState         `json:"-"` // as last reported by Node
 	// RequestedBy describes the client that started the import.
 	RequestedBy string `json:"requested_by"`
 }
 
-// Address returns the master's host and port, or "files".
+// Address returns the upstream server's host and port, or "files" for an import from files.
 func (m *Upstream) Address() string {
 	if m.URL == "" {
 		return m.Host
@@ -116,13 +117,14 @@ func (m *Upstream) Address() string {
 	return net.JoinHostPort(m.Host, strconv.Itoa(m.Port))
 }
 
-// Orphaned tells whether the node that has the link is down or gone. It could not say so in State.
+// Orphaned reports whether the node that runs the import is down or has been removed. Such a node cannot update State
+// itself.
 func (m *Upstream) Orphaned(srv *Server) bool {
 	node := srv.Env.Topology.Load().Member(m.Node)
 	return node == nil || node.State == topology.Down
 }
 
-// StateAt returns the state of the link as a node knows it.
+// EffectiveState returns the state of the upstream link as seen by srv. An orphaned link is never reported as up.
 func (m *Upstream) EffectiveState(srv *Server) UpstreamState {
 	if m.State == UpstreamUp && m.Orphaned(srv) {
 		return UpstreamDown
@@ -130,22 +132,23 @@ func (m *Upstream) EffectiveState(srv *Server) UpstreamState {
 	return m.State
 }
 
-// MasterState is the state of the link to a master, as ROLE names it.
+// UpstreamState is the state of the link to the upstream server. The values are those that ROLE reports.
 type UpstreamState string
 
 const (
-	UpstreamDown    UpstreamState = "connect" // the keys are whole, but may be old
-	UpstreamLoading UpstreamState = "sync"    // only some of the keys are there
+	UpstreamDown    UpstreamState = "connect" // the data is complete, but may be stale
+	UpstreamLoading UpstreamState = "sync"    // the data is incomplete
 	UpstreamUp      UpstreamState = "connected"
 )
 
-// Importer follows the master. Any goroutine may call its methods.
+// Importer replicates from the upstream server. It is safe for concurrent use.
 type Importer interface {
-	// Offset returns up to where this node has carried out the master's stream, 0 if another node has the link.
+	// Offset returns the offset in the upstream server's stream up to which this node has applied it, or 0 if another
+	// node runs the import.
 	Offset() int64
-	// Figures returns how the import is, nil if there is none.
+	// Stats returns the progress of the import, or nil if there is none.
 	Stats() *stats.Import
-	// TakeEvents returns the cluster events that imports have caused since the last call, the oldest first.
+	// TakeEvents returns the cluster events that imports have generated since the last call, oldest first.
 	TakeEvents() []string
 }
 
@@ -157,19 +160,19 @@ const (
 	errDemoted     reply.Error = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 )
 
-// readOnly tells whether a session must not write, as the cluster follows a master.
+// writesForbidden reports whether the session must not write because the cluster is importing from an upstream server.
 func (s *Session) writesForbidden() bool {
 	l := s.input.settings
 	return l.Upstream != nil && l.ReadOnly && !s.Link.Is(RoleUpstream)
 }
 
-// masterDown tells whether a session must not read, as the keys may be older than the master's.
+// upstreamDown reports whether the session must not read because the upstream link is down and the data may be stale.
 func (s *Session) upstreamDown() bool {
 	l := s.input.settings
 	return l.Upstream != nil && !l.ServeStale && l.Upstream.EffectiveState(s.Server) != UpstreamUp && !s.Link.Is(RoleUpstream)
 }
 
-// following returns why a session must not run a command while the cluster follows a master.
+// checkImport returns an error if the session must not run the command during an import, and "" otherwise.
 func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 	l := s.input.settings
 	if l.Upstream == nil || s.Link.Is(RoleUpstream) {
@@ -186,7 +189,8 @@ func (s *Session) checkImport(info *command.Info, args [][]byte) reply.Error {
 	return ""
 }
 
-// Demote ends the waits of all blocked clients, which would else take what a master's commands bring.
+// UnblockForImport unblocks all blocked clients with an error, because they would otherwise consume elements written by
+// the upstream server.
 func (srv *Server) UnblockForImport() {
 	w := reply.Writer{}
 	w.Error(errDemoted)
@@ -197,7 +201,8 @@ func (srv *Server) UnblockForImport() {
 	}
 }
 
-// OpenMaster returns the netloop.Opener of a connection within the process that brings a master's commands.
+// UpstreamOpener returns the eventloop.Opener for the in-process connection that delivers the upstream server's
+// commands.
 func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 	return func(c *eventloop.Conn, w any) eventloop.Session {
 		c.Remote = remote
@@ -211,8 +216,8 @@ func (srv *Server) UpstreamOpener(remote string) eventloop.Opener {
 	}
 }
 
-// Do runs a program by messages, and returns its error reply, if any. It is for goroutines that may wait. The saga may still
-// use args if ctx has ended.
+// RunProgram runs a saga program by messages and returns its error reply, if any. It blocks, so it must not be called
+// on an event loop. If ctx is done first, the saga may still be using args after RunProgram returns.
 func RunProgram(ctx context.Context, srv *Server, name string, args ...[]byte) error {
 	call := &saga.Call{
 		Cmd: srv.Env.Find(name), Args: append([][]byte{nil}, args...), Now: time.Now().UnixMilli(),

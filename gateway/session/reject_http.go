@@ -7,21 +7,23 @@ import (
 	"net"
 )
 
-// refuseHTTP ends a connection that speaks HTTP, before the body of its request can run as commands. in is its input. A
-// person who has typed this port into a browser is told where the node's page is.
+// rejectHTTP closes a connection that has sent an HTTP request, before the request body can be executed as commands. in
+// is the connection's input. If the request looks like a person opening this port in a browser, the response points to
+// the node's console.
 func (s *Session) rejectHTTP(in []byte) {
 	w := &s.Conn.W
-	firstLine := bytes.HasPrefix(w.Buf, []byte("-")) && bytes.Count(w.Buf, []byte("\n")) == 1 // only that was answered
+	// Only the request line has been answered.
+	firstLine := bytes.HasPrefix(w.Buf, []byte("-")) && bytes.Count(w.Buf, []byte("\n")) == 1
 	if !firstLine || !bytes.HasPrefix(in, []byte("GET /")) || !bytes.Contains(in, []byte("\r\nAccept: text/html")) {
-		// It may be a web page that makes a browser send commands here.
-		slog.Warn("closed a connection that speaks HTTP", "client", s.Conn.Remote)
+		// This may be a cross-protocol attack, in which a web page makes a browser send commands to this port.
+		slog.Warn("closed a client connection that sent an HTTP request", "client", s.Conn.Remote)
 		s.Conn.Close()
 		return
 	}
-	text := "This port is for Redis clients. The node has no page: --console-port gives it one.\n"
+	text := "This port is for Redis clients. The web console is disabled on this node; enable it with --console-port.\n"
 	if port := s.Server.Ports.Console.Load(); port != 0 {
-		host, _, _ := net.SplitHostPort(s.Conn.Local) // a browser comes by TCP
-		text = "This port is for Redis clients. The node's page is at " + s.Server.Ports.ConsoleScheme() + net.JoinHostPort(host, fmt.Sprint(port)) + "\n"
+		host, _, _ := net.SplitHostPort(s.Conn.Local) // browsers always connect over TCP
+		text = "This port is for Redis clients. The web console is at " + s.Server.Ports.ConsoleScheme() + net.JoinHostPort(host, fmt.Sprint(port)) + "\n"
 	}
 	w.Buf = fmt.Appendf(w.Buf[:0], "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", len(text), text)
 	s.Conn.CloseAfterReply()

@@ -10,62 +10,62 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// pipe is a reorder buffer: it keeps the replies to a client in the order of its commands while some
-// of them are awaited from elsewhere.
+// reorderBuffer keeps a client's replies in command order while some of the commands are running elsewhere.
 type reorderBuffer struct {
-	pending        []pendingReply // from head on, in the order of the commands
+	pending        []pendingReply // pending[head:] is outstanding, in command order
 	head           int
-	first          uint64        // ticket of awaited[head]
-	immediate      reply.Writer  // replies of commands that ran at once, behind an awaited one
-	immediateMoved int           // how much of behind has moved to ready
-	stash          []byte        // replies that arrived before earlier ones
-	earlyBytes     int           // bytes in stash that still wait for those
-	pools          *reorderPools // of all pipes of the loop
-	ready          []byte        // in order, to be sent
+	first          uint64        // ticket of pending[head]
+	immediate      reply.Writer  // replies of inline commands that are queued behind a pending reply
+	immediateMoved int           // bytes of immediate already moved to ready
+	stash          []byte        // replies that arrived out of order
+	earlyBytes     int           // bytes in stash that are still waiting for earlier replies
+	pools          *reorderPools // shared by all reorder buffers of the event loop
+	ready          []byte        // replies that are in order and can be sent
 }
 
-// awaited is the reply to one command that is in flight.
+// pendingReply is the placeholder for the reply to one in-flight command.
 type pendingReply struct {
 	info     *command.Info
-	arrived  bool // it arrived early
-	from, to int  // where it is in stash then
-	end      int  // in behind, of the replies that follow directly
+	arrived  bool // the reply arrived out of order
+	from, to int  // its range in stash, if arrived is true
+	end      int  // end offset in immediate of the replies that directly follow it
 
-	sent     bool // the command was sent to its shard
-	deferred bool // it waits until the client has read earlier replies, see peer.Asker
+	sent     bool // the command has been sent to its shard
+	deferred bool // waiting for the client to read earlier replies; see peer.ReplyHandler
 	// allowance is engine.Probation if the command was in flight when the connection to its node broke.
 	allowance          engine.LimitClass
-	deadline           time.Time // for finding the shard, if it was not where the directory said
-	timing             *timing   // nil: it is not timed
-	flushInvalidations func()    // ends its batch, see Copies.Batch; nil: it has none
+	deadline           time.Time // when to stop retrying if the shard was not where the topology said
+	timing             *timing   // nil if the command is not timed
+	flushInvalidations func()    // ends the command's batch (see Tracker.Batch); may be nil
 }
 
-// Bounds of one connection's pipe.
+// These limits apply to the reorder buffer of each connection.
 const (
-	// maxInFlight is how many commands may be in flight.
+	// maxInFlight is the maximum number of commands in flight.
 	maxInFlight = 1024
-	// maxEarly is how many bytes of replies may wait for those before them.
+	// maxEarlyBytes limits the size of the replies that are waiting for earlier ones.
 	maxEarlyBytes = eventloop.SoftOutputLimit
 )
 
-// pipeMemory is memory that the pipes of a loop share. A pipe that awaits nothing has none.
+// reorderPools holds the free lists that the reorder buffers of an event loop share. A reorder buffer with no pending
+// replies holds no memory.
 type reorderPools struct {
 	lists   freeList[[]pendingReply]
 	buffers freeList[[]byte]
-	keys    freeList[keySet] // empty ones
+	keys    freeList[keySet] // cleared sets
 }
 
-// spares is a free list.
+// freeList is a stack of reusable values.
 type freeList[T any] []T
 
-// Bounds of the free lists: how many items, and how large ones.
+// These constants limit the number and size of the items in a free list.
 const (
 	maxFreeListItems     = 128
 	maxReusedPending     = 256
 	maxReusedBufferBytes = 32 << 10
 )
 
-// take returns an item, or the zero value if there is none.
+// get removes and returns an item, or returns the zero value if the list is empty.
 func (s *freeList[T]) get() (v T) {
 	if n := len(*s) - 1; n >= 0 {
 		v, *s = (*s)[n], (*s)[:n]
@@ -79,14 +79,14 @@ func (s *freeList[T]) put(v T) {
 	}
 }
 
-// giveBuffer keeps a buffer that nobody uses any more.
+// putBuffer keeps a buffer for reuse. The buffer must no longer be referenced.
 func (m *reorderPools) putBuffer(b []byte) {
 	if cap(b) > 0 && cap(b) <= maxReusedBufferBytes {
 		m.buffers.put(b[:0])
 	}
 }
 
-// giveList keeps a list that was cleared.
+// putList keeps a cleared list for reuse.
 func (m *reorderPools) putList(l []pendingReply) {
 	if cap(l) > 0 && cap(l) <= maxReusedPending {
 		m.lists.put(l[:0])
@@ -100,20 +100,20 @@ func (m *reorderPools) putKeySet(b keySet) {
 	}
 }
 
-// len is how many replies are awaited.
+// len returns the number of pending replies.
 func (p *reorderBuffer) len() int { return len(p.pending) - p.head }
 
-// next is the ticket of the next reply that will be awaited.
+// nextTicket returns the ticket that the next call to push will assign.
 func (p *reorderBuffer) nextTicket() uint64 { return p.first + uint64(p.len()) }
 
-// follow puts what was written to behind after the last awaited reply.
+// markImmediate orders everything written to immediate so far after the last pending reply.
 func (p *reorderBuffer) markImmediate() {
 	if p.len() > 0 {
 		p.pending[len(p.pending)-1].end = len(p.immediate.Buf)
 	}
 }
 
-// push awaits the reply to a command, and returns its ticket.
+// push adds a pending reply for a command and returns its ticket.
 func (p *reorderBuffer) push(info *command.Info) uint64 {
 	if p.pending == nil {
 		p.pending, p.immediate.Buf = p.pools.lists.get(), p.pools.buffers.get()
@@ -127,8 +127,8 @@ func (p *reorderBuffer) push(info *command.Info) uint64 {
 	return p.nextTicket() - 1
 }
 
-// put takes an awaited reply, and moves what is in order to ready. It is false if no reply
-// with this ticket is awaited.
+// complete stores the reply for a ticket and moves all replies that are now in order to ready. It returns false if the
+// ticket is not pending.
 func (p *reorderBuffer) complete(ticket uint64, reply []byte) bool {
 	at := ticket - p.first
 	if at >= uint64(p.len()) {
@@ -165,7 +165,8 @@ func (p *reorderBuffer) complete(ticket uint64, reply []byte) bool {
 	return true
 }
 
-// shift removes the first awaited reply, which is in ready, and moves there what follows it.
+// shift removes the first pending reply, whose bytes are already in ready, and appends the immediate replies that
+// follow it.
 func (p *reorderBuffer) shift() {
 	l := &p.pending[p.head]
 	p.ready = append(p.ready, p.immediate.Buf[p.immediateMoved:l.end]...)
@@ -175,7 +176,8 @@ func (p *reorderBuffer) shift() {
 	p.first++
 }
 
-// release releases the memory of a pipe that awaits nothing, but for ready, which is still to be sent.
+// release returns the memory of a buffer without pending replies to the pools. It keeps ready, which has yet to be
+// sent.
 func (p *reorderBuffer) release() {
 	p.pools.putList(p.pending)
 	p.pools.putBuffer(p.immediate.Buf)
@@ -184,13 +186,13 @@ func (p *reorderBuffer) release() {
 	p.head, p.immediateMoved = 0, 0
 }
 
-// emitted is called when what was ready has been sent.
+// emitted releases ready after its contents have been written to the connection.
 func (p *reorderBuffer) emitted() {
 	p.pools.putBuffer(p.ready)
 	p.ready = nil
 }
 
-// find returns the awaited reply with a ticket, nil if there is none any more.
+// find returns the pending reply for a ticket, or nil if the ticket is no longer pending.
 func (p *reorderBuffer) find(ticket uint64) *pendingReply {
 	if at := ticket - p.first; at < uint64(p.len()) {
 		return &p.pending[p.head+int(at)]

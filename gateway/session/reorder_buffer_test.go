@@ -12,11 +12,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// line is a client's connection as its pipe sees it: what was sent, and what is away.
+// fakeConn models a client connection around a reorderBuffer. It tracks the output sent so far and the commands in
+// flight.
 type fakeConn struct {
 	reorderBuffer
 	out, want []byte
-	inFlight  []uint64 // tickets
+	inFlight  []uint64 // tickets of the in-flight commands
 	replies   map[uint64][]byte
 	n         int
 }
@@ -25,7 +26,7 @@ func newFakeConn(memory *reorderPools) *fakeConn {
 	return &fakeConn{reorderBuffer: reorderBuffer{pools: memory}, replies: map[uint64][]byte{}}
 }
 
-// answer makes the reply to the next command, which takes its place in what is wanted.
+// nextReply generates the reply to the next command and appends it to the expected output.
 func (l *fakeConn) nextReply(padding int) []byte {
 	l.n++
 	reply := fmt.Appendf(nil, "+%d%s\r\n", l.n, strings.Repeat(".", padding))
@@ -33,7 +34,7 @@ func (l *fakeConn) nextReply(padding int) []byte {
 	return reply
 }
 
-// leave is a command that goes away.
+// forward simulates a command that runs elsewhere.
 func (l *fakeConn) forward(padding int) {
 	ticket := l.push(&command.Info{})
 	l.markImmediate()
@@ -41,7 +42,7 @@ func (l *fakeConn) forward(padding int) {
 	l.replies[ticket] = l.nextReply(padding)
 }
 
-// run is a command that is carried out at once.
+// run simulates a command that runs inline.
 func (l *fakeConn) run(padding int) {
 	reply := l.nextReply(padding)
 	if l.reorderBuffer.len() == 0 {
@@ -52,7 +53,7 @@ func (l *fakeConn) run(padding int) {
 	l.markImmediate()
 }
 
-// arrive is the reply to the i-th command that is away.
+// arrive delivers the reply to the i-th in-flight command.
 func (l *fakeConn) arrive(i int) bool {
 	ticket := l.inFlight[i]
 	l.inFlight = append(l.inFlight[:i], l.inFlight[i+1:]...)
@@ -64,8 +65,8 @@ func (l *fakeConn) emit() {
 	l.reorderBuffer.emitted()
 }
 
-// Clients see replies in the order of their commands, whatever the order in which they
-// come, and nothing of each other's, though their pipes are made of the same memory.
+// Clients receive replies in command order regardless of the order of arrival. They never see each other's replies,
+// even though their buffers share pooled memory.
 func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		memory := &reorderPools{}
@@ -78,12 +79,12 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 				l.forward(padding.Draw(t, "padding"))
 			case step <= 3:
 				if l.reorderBuffer.len() == 0 {
-					l.emit() // as the connection waits for it
+					l.emit() // the real connection also emits before it runs more commands
 				}
 				l.run(padding.Draw(t, "padding"))
 			case step <= 5 && len(l.inFlight) > 0:
 				if !l.arrive(rapid.IntRange(0, len(l.inFlight)-1).Draw(t, "which")) {
-					t.Fatal("there is no place for a reply")
+					t.Fatal("a pending ticket was rejected")
 				}
 			case step == 6:
 				l.emit()
@@ -104,23 +105,23 @@ func TestReorderBufferKeepsCommandOrder(t *testing.T) {
 		}
 		for _, list := range memory.lists {
 			if slices.ContainsFunc(list[:cap(list)], func(a pendingReply) bool { return !reflect.ValueOf(a).IsZero() }) {
-				t.Errorf("what is kept of a pipe has something of it: %v", list[:cap(list)])
+				t.Errorf("a pooled list was not cleared: %v", list[:cap(list)])
 			}
 		}
 	})
 }
 
-// idle checks that a pipe through which nothing goes keeps nothing.
+// checkIdle checks that a buffer without pending replies retains no state or memory.
 func (l *fakeConn) checkIdle(t interface{ Errorf(string, ...any) }) {
 	if l.reorderBuffer.len() != 0 || l.earlyBytes != 0 || l.immediateMoved != 0 || len(l.immediate.Buf) != 0 {
-		t.Errorf("an idle pipe has %d places, %d early and %d taken bytes, %d behind", l.reorderBuffer.len(), l.earlyBytes, l.immediateMoved, len(l.immediate.Buf))
+		t.Errorf("an idle buffer has %d pending replies, %d early bytes, %d moved bytes and %d immediate bytes", l.reorderBuffer.len(), l.earlyBytes, l.immediateMoved, len(l.immediate.Buf))
 	}
 	if l.pending != nil || l.immediate.Buf != nil || l.stash != nil || l.ready != nil {
-		t.Errorf("an idle pipe keeps memory")
+		t.Errorf("an idle buffer retains memory")
 	}
 }
 
-// Early replies are counted until their turn.
+// Out-of-order replies are counted until the earlier replies arrive.
 func TestReorderBufferCountsEarlyReplies(t *testing.T) {
 	l := newFakeConn(&reorderPools{})
 	for range 100 {
@@ -131,23 +132,23 @@ func TestReorderBufferCountsEarlyReplies(t *testing.T) {
 		l.arrive(i)
 	}
 	if low, high := 50*(size-1), 50*size; l.earlyBytes < low || l.earlyBytes > high {
-		t.Errorf("%d bytes are early, want about %d", l.earlyBytes, high)
+		t.Errorf("earlyBytes = %d, want about %d", l.earlyBytes, high)
 	}
 	if len(l.ready) != 0 {
-		t.Errorf("%q is ready", l.ready)
+		t.Errorf("ready = %q, want it to be empty", l.ready)
 	}
 	for range 50 {
 		l.arrive(0)
 	}
 	if l.earlyBytes != 0 || !bytes.Equal(l.ready, l.want) {
-		t.Errorf("%d bytes are early, ready %q", l.earlyBytes, l.ready)
+		t.Errorf("earlyBytes = %d, ready = %q", l.earlyBytes, l.ready)
 	}
 }
 
 func TestReorderBufferRejectsUnknownTickets(t *testing.T) {
 	l := newFakeConn(&reorderPools{})
 	if l.complete(0, []byte("+x\r\n")) || l.find(0) != nil {
-		t.Error("an empty pipe has a place")
+		t.Error("an empty buffer accepted a ticket")
 	}
 	l.forward(0)
 	l.forward(0)
@@ -155,7 +156,7 @@ func TestReorderBufferRejectsUnknownTickets(t *testing.T) {
 	l.arrive(0)
 	for _, ticket := range []uint64{first, first + 2, first - 1, 1 << 63} {
 		if l.complete(ticket, []byte("+x\r\n")) || l.find(ticket) != nil {
-			t.Errorf("there is a place for %d", ticket)
+			t.Errorf("unknown ticket %d was accepted", ticket)
 		}
 	}
 	l.arrive(0)
@@ -165,8 +166,8 @@ func TestReorderBufferRejectsUnknownTickets(t *testing.T) {
 	}
 }
 
-// Commands go through pipes without an allocation, one at a time or many, whatever the
-// order of their replies.
+// A reorder buffer does not allocate in steady state, with one command in flight or many, even if replies arrive out of
+// order.
 func TestReorderBufferDoesNotAllocate(t *testing.T) {
 	memory := &reorderPools{}
 	pipes := []reorderBuffer{{pools: memory}, {pools: memory}}
@@ -183,21 +184,21 @@ func TestReorderBufferDoesNotAllocate(t *testing.T) {
 				}
 				for i := range many {
 					if !p.complete(first+many-1-i, reply) {
-						t.Fatal("no place")
+						t.Fatal("a pending ticket was rejected")
 					}
 				}
 				if want := int(2*many) * len(reply); len(p.ready) != want {
-					t.Fatalf("%d bytes, want %d", len(p.ready), want)
+					t.Fatalf("%d bytes are ready, want %d", len(p.ready), want)
 				}
 				p.emitted()
 			}
 		}); n != 0 {
-			t.Errorf("%v allocations for %d", n, many)
+			t.Errorf("%v allocations with %d commands in flight", n, many)
 		}
 	}
 }
 
-// A loop keeps no more for its pipes than it says.
+// The pools of an event loop stay within their limits on item count and item size.
 func TestReorderPoolsAreBounded(t *testing.T) {
 	memory := &reorderPools{}
 	for range 3 * maxFreeListItems {
@@ -212,7 +213,7 @@ func TestReorderPoolsAreBounded(t *testing.T) {
 	}
 	for _, b := range memory.buffers {
 		if len(b) != 0 || cap(b) > maxReusedBufferBytes {
-			t.Errorf("a buffer of %d, %d used, is kept", cap(b), len(b))
+			t.Errorf("the pool kept a buffer with capacity %d and length %d", cap(b), len(b))
 		}
 	}
 }

@@ -5,13 +5,15 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// readCopy answers a command on a key of another node from this node's copy, and tells whether it could.
+// readFromReplica serves a read of a remote key from this node's replica, and reports whether it could.
 //
-// A copy that is in sync has all that was acknowledged, and perhaps writes that are about to be. If the catalog drops it, this node
-// hears so before its lease ends. So a reply is never older than a lease is long.
+// An in-sync replica contains every acknowledged write, and possibly writes that are about to be acknowledged. If the
+// catalog removes the replica from the in-sync set, this node learns of that before its lease expires. A reply is
+// therefore never stale by more than the lease duration.
 func (s *Session) readFromReplica(c keyCommand) bool {
 	replicas, ok := s.Server.Cluster.(ReplicaSource)
-	if !ok || s.w.fenced || s.Tracking != nil || s.Replies.len() > 0 { // else an earlier command may still change the key
+	// An earlier in-flight command could still change the key.
+	if !ok || s.w.fenced || s.Tracking != nil || s.Replies.len() > 0 {
 		return false
 	}
 	env := s.Server.Env

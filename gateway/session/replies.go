@@ -6,27 +6,27 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Replies sends a client its replies: in the order of its commands, and only those that it wants by
-// CLIENT REPLY.
+// Replies sends replies to a client in command order, suppressing them as CLIENT REPLY requests.
 type Replies struct {
-	// Mode tells which replies the client wants.
+	// Mode is the client's current CLIENT REPLY mode.
 	Mode ReplyMode
 
 	reorderBuffer
 	conn *eventloop.Conn
 	w    *worker
 
-	start     int   // of the reply in conn.W that CLIENT REPLY may suppress
-	muted     bool  // CLIENT REPLY suppresses the reply of the command that runs
-	paused    bool  // the connection is paused until no reply is awaited
-	emitting  bool  // inflight.Emit will be called
-	softSince int64 // since when the output is over its soft limit, Unix milliseconds
+	start     int   // offset in commands.W of the reply that CLIENT REPLY may suppress
+	muted     bool  // CLIENT REPLY suppresses the reply of the running command
+	paused    bool  // the connection is paused until no reply is pending
+	emitting  bool  // a call to inflight.Emit is pending
+	softSince int64 // when the output exceeded its soft limit, in Unix milliseconds, or 0
 }
 
-// ReplyMode is CLIENT REPLY.
+// ReplyMode is a mode of CLIENT REPLY.
 type ReplyMode uint8
 
-// The modes. SkipNext suppresses the reply of the command after this one.
+// These are the reply modes. ReplySkipNext becomes ReplySkip after the current command, and so suppresses the reply of
+// the next one.
 const (
 	ReplyOn ReplyMode = iota
 	ReplyOff
@@ -34,7 +34,7 @@ const (
 	ReplySkip
 )
 
-// out returns the writer for the reply of a command that runs at once.
+// out returns the writer for the reply of a command that runs inline.
 func (r *Replies) out() *reply.Writer {
 	if r.len() == 0 {
 		return &r.conn.W
@@ -43,8 +43,8 @@ func (r *Replies) out() *reply.Writer {
 	return &r.immediate
 }
 
-// catchUp writes what is ready to the output before the reply of another command: a call that ends at once, as it is
-// refused, is answered while the session goes on with its input.
+// flushReady writes the ready replies to the output before another command runs. This is needed because a call that is
+// rejected immediately completes while the session is still processing its input.
 func (r *Replies) flushReady() {
 	if len(r.ready) > 0 && r.len() == 0 {
 		r.write(r.ready)
@@ -52,13 +52,13 @@ func (r *Replies) flushReady() {
 	}
 }
 
-// hold pauses the connection until no reply is awaited.
+// pauseUntilDrained pauses the connection until no reply is pending.
 func (r *Replies) pauseUntilDrained() {
 	r.paused = true
 	r.conn.Pause()
 }
 
-// write appends replies that come from elsewhere to the output.
+// write appends replies that were produced elsewhere to the output.
 func (r *Replies) write(replies []byte) {
 	r.ProtectOutput()
 	r.conn.W.Buf = bulk.Append(r.conn.W.Buf, replies)
@@ -66,11 +66,12 @@ func (r *Replies) write(replies []byte) {
 	r.w.netOut += uint64(len(replies))
 }
 
-// Keep protects what was written so far from CLIENT REPLY, which does not suppress push messages.
+// ProtectOutput exempts everything written so far from suppression by CLIENT REPLY, which does not apply to push
+// messages.
 func (r *Replies) ProtectOutput() { r.start = len(r.conn.W.Buf) }
 
-// settle drops the reply of the last command if the client does not want it. CLIENT REPLY ON always
-// gets one.
+// applyReplyMode discards the reply of the last command if CLIENT REPLY suppresses it, and advances the mode. CLIENT
+// REPLY ON always receives a reply.
 func (r *Replies) applyReplyMode() {
 	if (!r.muted || r.Mode == ReplyOn) && r.Mode != ReplyOff {
 		return
@@ -86,8 +87,8 @@ func (r *Replies) applyReplyMode() {
 	}
 }
 
-// overLimit tells whether the unsent output exceeds client-output-buffer-limit for clients of this
-// class, and counts that. The caller then closes the connection.
+// overLimit reports whether the unsent output exceeds client-output-buffer-limit for this client class. If so, it
+// counts a disconnection, and the caller must close the connection.
 func (r *Replies) overLimit(class int) bool {
 	stats, l := &r.w.srv.Stats, &r.w.srv.Limits.Load().Output[class]
 	unsent := max(int64(len(r.conn.W.Buf)), r.conn.Unsent())

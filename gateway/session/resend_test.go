@@ -11,29 +11,30 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// lossyProxy forwards the peer connections of one node, and can lose a response on its way back.
+// lossyProxy forwards the peer connections of one node, and can drop a response on its way back.
 type lossyProxy struct {
-	// lose is a text. The next response that contains it is lost, and its connection is closed.
+	// If lose is set, the next response that contains that string is dropped and its connection is closed.
 	lose atomic.Pointer[string]
-	// stall is a text. The next request that contains it is delivered, but nothing else on its connection is.
+	// If stall is set, the next request that contains that string is delivered, but nothing further on its connection
+	// is.
 	stall atomic.Pointer[string]
-	// partitioned closes every connection as soon as it carries a request.
+	// While partitioned is true, every connection is closed as soon as it carries a request.
 	partitioned atomic.Bool
 }
 
-// newProxiedTroupe starts n nodes, each behind a proxy.
+// newProxiedCluster starts n nodes, each behind a proxy.
 func newProxiedCluster(t testing.TB, n int) (*testCluster, []lossyProxy) {
 	proxies := make([]lossyProxy, n)
 	return newTestClusterBehind(t, n, false, func(node, port int) int { return proxies[node].listen(t, port) }), proxies
 }
 
-// triggered reports whether b contains the text of a trigger, which it then clears.
+// triggered reports whether b contains the trigger's string, and clears the trigger if so.
 func triggered(trigger *atomic.Pointer[string], b []byte) bool {
 	text := trigger.Load()
 	return text != nil && bytes.Contains(b, []byte(*text)) && trigger.CompareAndSwap(text, nil)
 }
 
-// listen starts to forward connections to a port of this machine, and returns the port of the proxy.
+// listen starts forwarding connections to a local port, and returns the proxy's port.
 func (p *lossyProxy) listen(t testing.TB, port int) int {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -69,7 +70,7 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 			}
 			if !stalled.Load() {
 				stalled.Store(triggered(&p.stall, buf[:n]))
-				_, _ = server.Write(buf[:n]) // The other direction notices a failure.
+				_, _ = server.Write(buf[:n]) // The other direction detects a failure.
 			}
 		}
 	}()
@@ -84,8 +85,8 @@ func (p *lossyProxy) forward(client net.Conn, port int) {
 	}
 }
 
-// A command whose response is lost is sent again only if its spec proves that it cannot write. Any other command
-// is answered UNKNOWN, whether or not the gateway has kept the request, which it does only with replication.
+// A command whose response is lost is resent only if its spec proves that it cannot write. Any other command gets an
+// UNKNOWN error, whether or not the gateway has retained the request, which it does only when replication is on.
 func TestOnlyReadsAreResent(t *testing.T) {
 	t.Parallel()
 	for _, replicationFactor := range []int{1, 2} {
@@ -97,8 +98,8 @@ func TestOnlyReadsAreResent(t *testing.T) {
 		const script = "redis.call('INCR', KEYS[1]) return 'lost response'"
 		sha := strings.TrimPrefix(primary.do("SCRIPT", "LOAD", script), "$")
 
-		// withLostResponse returns the reply to a command whose first response from the primary was lost. It tries
-		// again if the command did not travel whole, which happens when the primary's shard is busy.
+		// withLostResponse returns the reply to a command whose first response from the primary was dropped. It tries
+		// again if the command was not delegated, which happens when the primary's shard is busy.
 		withLostResponse := func(args ...string) (got string) {
 			marker := "lost response"
 			tc.await("a lost response", func() bool {
@@ -114,14 +115,14 @@ func TestOnlyReadsAreResent(t *testing.T) {
 		}
 		for _, args := range [][]string{{"EVAL", script, "1", key}, {"EVALSHA", sha, "1", key}} {
 			if got := withLostResponse(args...); !strings.HasPrefix(got, "-UNKNOWN") {
-				t.Errorf("replication factor %d: %s is answered %q, want UNKNOWN", replicationFactor, args[0], got)
+				t.Errorf("replication factor %d: %s replied %q, want UNKNOWN", replicationFactor, args[0], got)
 			}
 			if got := primary.do("GET", key); got != "$1" {
 				t.Errorf("replication factor %d: the counter is %q after one %s", replicationFactor, got, args[0])
 			}
 		}
 		if got := withLostResponse("EVAL_RO", "return 'lost response'", "1", key); strings.HasPrefix(got, "-UNKNOWN") {
-			t.Errorf("replication factor %d: EVAL_RO is answered %q", replicationFactor, got)
+			t.Errorf("replication factor %d: EVAL_RO replied %q", replicationFactor, got)
 		}
 	}
 }

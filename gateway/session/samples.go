@@ -8,41 +8,40 @@ import (
 	"github.com/troupedb/troupe/gateway/stats"
 )
 
-// sampleCount is over how many samples rates are averaged, as in Redis: with ten a second, over
-// the last second and a half.
+// sampleCount is the number of samples over which rates are averaged, as in Redis. At ten samples per second, this
+// covers the last 1.5 seconds.
 const sampleCount = 16
 
-// Samples are what a node measures of itself a few times a second.
+// Samples holds the measurements that a node takes of itself a few times per second.
 type Samples struct {
 	peak           atomic.Int64
 	unread, unsent atomic.Int64 // see Buffers
 
 	mu   sync.Mutex
 	ring [sampleCount]sample
-	next int // the oldest of ring, which the next one replaces
+	next int // index of the oldest sample in ring, which is overwritten next
 
 	History    stats.History
-	ShardRates stats.Rates // commands of each shard
+	ShardRates stats.Rates // commands per second, by shard
 	Survey     Surveyor
 
-	DiskUsage  atomic.Int64 // which part of the disk of the log is used, in thousandths
-	CertExpiry atomic.Int64 // when the node's certificate expires, in Unix milliseconds
+	DiskUsage  atomic.Int64 // usage of the log's disk in thousandths; probed outside the event loops
+	CertExpiry atomic.Int64 // expiry of the node's certificate in Unix milliseconds; probed outside the event loops
 
-	RecentLog *stats.LogBuffer // of the node's log, nil: nobody remembers them
+	RecentLog *stats.LogBuffer // recent lines of the node's log, or nil if they are not retained
 	previous  counterSnapshot
 }
 
-// sample is how far the counters were at a time in Unix milliseconds.
+// sample holds the counter values at a point in time, given in Unix milliseconds.
 type sample struct {
 	at                int64
 	commands, in, out uint64
 }
 
-// Rates are what happens in a second: commands, and bytes read and written.
+// Rates holds per-second rates of commands, bytes read and bytes written.
 type Rates struct{ Commands, In, Out float64 }
 
-// Sample measures memory and rates. It is called a few times a second. now is in Unix
-// milliseconds.
+// Sample measures memory usage and rates. It is called a few times per second. now is in Unix milliseconds.
 func (srv *Server) Sample(now int64) {
 	if srv.Env.Memory.Limited() {
 		srv.recountClientMemory()
@@ -54,14 +53,14 @@ func (srv *Server) Sample(now int64) {
 	}
 }
 
-// counted is how far the counters were whose growth History has, at a time in Unix milliseconds.
+// counterSnapshot holds the values of the counters whose rates History records, at a time in Unix milliseconds.
 type counterSnapshot struct {
 	at     int64
-	counts [stats.NumMetrics]float64 // of what is measured by its growth
+	counts [stats.NumMetrics]float64 // set only for the measures that are cumulative counters
 	took   [stats.NumBuckets]uint64
 }
 
-// remember adds to the history what has happened since it was called before.
+// recordHistory adds the activity since its previous call to the history.
 func (srv *Server) recordHistory(now int64) {
 	srv.Metrics.HotKeys.closeSecond(now / 1000)
 	st := &srv.Stats
@@ -77,7 +76,7 @@ func (srv *Server) recordHistory(now int64) {
 	}
 	srv.Samples.ShardRates.Update(ran, float64(max(now-before.at, 1))/1000)
 	m := stats.Sample{}
-	for i, n := range next.counts { // a counter that was reset has grown from zero
+	for i, n := range next.counts { // a counter that has decreased was reset, so count from zero
 		if n < before.counts[i] {
 			before.counts[i] = 0
 		}
@@ -101,8 +100,8 @@ func (s *Samples) add(now sample) {
 	s.next = (s.next + 1) % sampleCount
 }
 
-// Rates returns the averages since the oldest of the samples: next to nothing right after a
-// start or a reset of the counters.
+// Rates returns the average rates since the oldest sample. They are close to zero just after startup or a counter
+// reset.
 func (s *Samples) Rates() Rates {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,13 +112,13 @@ func (s *Samples) Rates() Rates {
 	return Rates{rate(first.commands, last.commands), rate(first.in, last.in), rate(first.out, last.out)}
 }
 
-// Buffers returns the most bytes that a client had unread and unsent when all were looked at last.
+// Buffers returns the largest unread input and unsent output of any client, in bytes, as of the last recount.
 func (s *Samples) Buffers() (unread, unsent int64) { return s.unread.Load(), s.unsent.Load() }
 
-// Peak raises the peak to used, if it is above, and returns it.
+// Peak records a memory usage and returns the highest usage recorded so far.
 func (s *Samples) Peak(used int64) (peak int64) { return storeMax(&s.peak, used) }
 
-// raise sets most to n, if that is more, and returns it.
+// storeMax atomically raises peak to n if n is greater, and returns the resulting value.
 func storeMax(peak *atomic.Int64, n int64) int64 {
 	for {
 		before := peak.Load()
@@ -132,7 +131,7 @@ func storeMax(peak *atomic.Int64, n int64) int64 {
 	}
 }
 
-// HeapBytes returns what Go's heap holds in objects; the records of the shards are not in it.
+// HeapBytes returns the size of the objects on the Go heap. It excludes shard records, which are stored off the heap.
 func HeapBytes() int64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)

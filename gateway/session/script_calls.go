@@ -12,21 +12,21 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// What a script or a transaction calls is counted at its client's node, as all commands are.
+// Commands called by a script or transaction are counted on the client's node, like all other commands.
 
-// topicCalled is the topic of riders that list what a delegated script has called: for each call the command's number, its
-// outcome, and the length and code of its ScriptCall.Error.
+// topicScriptCalls is the topic of the piggybacked messages that list the commands called by a delegated script. Each
+// entry holds the command's number, its outcome, and the length-prefixed error code from ScriptCall.Error.
 const topicScriptCalls peer.Topic = 'L'
 
-// The bits of an outcome.
+// These are the bits of a script call's outcome.
 const (
 	scriptCallFailed = 1 << iota
 	scriptCallRejected
 )
 
-var errMalformedScriptCalls = errors.New("malformed list of a script's calls")
+var errMalformedScriptCalls = errors.New("malformed list of script calls")
 
-// showCalls shows the commands that a script has called to those who monitor.
+// monitorScriptCalls sends the commands called by a script to MONITOR clients.
 func (srv *Server) monitorScriptCalls(calls []saga.ScriptCall) {
 	for i := range calls {
 		if calls[i].Args != nil {
@@ -35,11 +35,11 @@ func (srv *Server) monitorScriptCalls(calls []saga.ScriptCall) {
 	}
 }
 
-// countCalls counts the commands that a script has called. They are not timed: each is held to have taken as long as others of
-// its kind.
+// countScriptCalls counts the commands called by a script. They are not timed; each is assumed to have taken the
+// average time for that command.
 func (srv *Server) countScriptCalls(calls []saga.ScriptCall) {
 	tracking := srv.Limits.Load().Slow.Tracking
-	batched := uint64(0) // calls of one command in a row are counted at once
+	batched := uint64(0) // consecutive calls of the same command are counted together
 	for i := range calls {
 		if calls[i].Error != nil {
 			srv.Stats.Errors.Add(1)
@@ -64,7 +64,7 @@ func (srv *Server) countScriptCalls(calls []saga.ScriptCall) {
 	}
 }
 
-// Called implements peer.Options.Called.
+// EncodeScriptCalls implements peer.Options.EncodeScriptCalls.
 func (srv *Server) EncodeScriptCalls(dst []byte, calls []saga.ScriptCall) (peer.Topic, []byte) {
 	srv.monitorScriptCalls(calls)
 	for i := range calls {
@@ -85,7 +85,7 @@ func (srv *Server) EncodeScriptCalls(dst []byte, calls []saga.ScriptCall) (peer.
 	return topicScriptCalls, dst
 }
 
-// hearCalled returns the listener of topicCalled.
+// scriptCallsListener returns the listener for topicScriptCalls.
 func (srv *Server) scriptCallsListener() peer.Listener {
 	return func(_ topology.MemberNumber, content []byte, _ func([]byte)) error {
 		calls := make([]saga.ScriptCall, 0, 8)
@@ -114,7 +114,7 @@ func (srv *Server) scriptCallsListener() peer.Listener {
 	}
 }
 
-// expect remembers the commands of a transaction that begins to run, for countFailed.
+// recordCommands saves the commands of a transaction that is about to run, for use by countFailed.
 func (t *transaction) recordCommands(queue []saga.Queued) {
 	if t.running = t.running[:0]; cap(t.running) > maxReusedCommands {
 		t.running = nil
@@ -124,7 +124,8 @@ func (t *transaction) recordCommands(queue []saga.Queued) {
 	}
 }
 
-// countFailed counts the commands of the last transaction whose part of its reply is an error, and returns how many.
+// countFailed records a failure for each command of the last transaction whose element in the EXEC reply is an error.
+// It returns the number of failures.
 func (t *transaction) countFailed(exec []byte) (failed uint64) {
 	if !bytes.Contains(exec, []byte("\r\n-")) {
 		return 0
@@ -143,5 +144,5 @@ func (t *transaction) countFailed(exec []byte) (failed uint64) {
 	return failed
 }
 
-// isExec tells whether info is the saga of a transaction.
+// isExec reports whether info is the saga command that runs a transaction.
 func isExec(info *command.Info) bool { return info != nil && info.Name == saga.ExecName }

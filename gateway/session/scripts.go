@@ -11,14 +11,14 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// A script that this node does not know may have been loaded or evaluated on another one. So before
-// EVALSHA, or an EXEC with one, the session asks the other nodes for missing scripts. A running saga
-// does not, as it has its keys locked.
+// A script that this node lacks may have been loaded or evaluated on another node. Before it runs EVALSHA, or an EXEC
+// that contains one, the session therefore queries the other nodes for missing scripts. A running saga cannot do this,
+// because it holds locks on its keys.
 
-// scriptBodyName is the command that asks a node for a script.
+// scriptBodyName is the name of the internal command that requests a script from a peer.
 const scriptBodyName = "~scriptbody"
 
-// ~scriptbody <sha1> replies with the text of a script, or null.
+// The internal command ~scriptbody <sha1> replies with the body of a script, or with null.
 var scriptBodySpec = command.Spec{
 	Name: scriptBodyName, Number: 297, Group: command.GroupScripting, Arity: 2,
 	Flags: command.Internal, Route: command.RouteLocal,
@@ -34,11 +34,12 @@ func scriptBodyForPeer(srv *Server, args [][]byte, w *reply.Writer) {
 	w.Null()
 }
 
-// fetchScripts asks other nodes for scripts that the command needs and this node does not know. It is
-// true if the command waits for them, and will be run again. queue is EXEC's.
+// fetchScripts queries the other nodes for scripts that the command needs and this node lacks. It returns true if the
+// command is waiting for them and will be dispatched again. queue holds the queued commands if the command is EXEC.
 func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Queued) bool {
 	s := r.s
-	if r.scriptsFetched || queue == nil && cmd.Flags&command.BySHA == 0 || s.Replies.len() > 0 { // behind others it was known a moment ago
+	// With commands in flight, canPipeline has just found the script.
+	if r.scriptsFetched || queue == nil && cmd.Flags&command.BySHA == 0 || s.Replies.len() > 0 {
 		return false
 	}
 	var missing map[string]bool
@@ -64,7 +65,7 @@ func (r *router) fetchScripts(cmd *command.Info, args [][]byte, queue []saga.Que
 	return true
 }
 
-// KnowsScript tells whether this node has a script, in its cache or in the catalog.
+// HasScript reports whether this node has a script, either in its cache or in the catalog.
 func (srv *Server) HasScript(sha []byte) bool {
 	if _, _, ok := srv.Env.Scripts.Script(sha); ok {
 		return true
@@ -78,8 +79,8 @@ func (srv *Server) HasScript(sha []byte) bool {
 	return ok && srv.Env.Scripts.AddFromPeer([]byte(body), generation, true)
 }
 
-// KnowsCall tells whether this node has the script of a call that another node has sent, if it is a
-// call of one. A missing script is fetched for the next call.
+// HasScriptFor reports whether this node has the script needed by a call from a peer. It returns true for calls that
+// need none. A missing script is fetched in the background for the next call.
 func (srv *Server) HasScriptFor(cmd *command.Info, args [][]byte) bool {
 	if cmd.Flags&command.BySHA == 0 || srv.HasScript(args[1]) {
 		return true
@@ -90,8 +91,8 @@ func (srv *Server) HasScriptFor(cmd *command.Info, args [][]byte) bool {
 	return false
 }
 
-// fetchScripts asks the other nodes for scripts, and calls done when all have been found or all nodes
-// have answered. Scripts that were flushed meanwhile are not kept.
+// fetchScripts queries the other nodes for scripts, and calls done once every script has been found or all nodes have
+// responded. The scripts are not cached if the cache has been flushed in the meantime.
 func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 	var left atomic.Int64
 	left.Store(int64(len(shas)))
@@ -115,7 +116,7 @@ func (srv *Server) fetchScripts(shas map[string]bool, done func()) {
 	}
 }
 
-// redo runs a command that has waited for its scripts.
+// redispatch runs a command that was waiting for its scripts.
 func (r *router) redispatch(cmd *command.Info, args [][]byte) {
 	s, w := r.s, &r.s.Conn.W
 	s.Conn.Resume()

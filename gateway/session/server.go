@@ -23,141 +23,144 @@ import (
 	"github.com/troupedb/troupe/shard/wire"
 )
 
-// LocalHandler runs a command of RouteLocal. It appends one reply to r.Out, or pauses the connection and
-// replies later.
+// LocalHandler runs a command of RouteLocal. It either appends one reply to r.Out, or pauses the connection and replies
+// later.
 type LocalHandler func(s *Session, r *LocalCall)
 
-// LocalCall is one local command.
+// LocalCall is one invocation of a local command.
 type LocalCall struct {
 	Cmd  *command.Info
 	Args [][]byte
 	Out  *reply.Writer
 	// Tx is the transaction or script in which the command runs, or nil.
 	Tx *saga.Tx
-	// DB is where the selected database is kept.
+	// DB points to the index of the selected database.
 	DB *int
 
-	async bool                    // the reply comes later
-	done  func(out *reply.Writer) // gets it then, nil: the client gets it
+	async bool                    // the reply will be written later
+	done  func(out *reply.Writer) // receives an asynchronous reply; if nil, it goes to the client
 }
 
-// Command is a row with its local handler.
+// Command pairs a command spec with its handlers.
 type Command struct {
 	Spec *command.Spec
 	Run  LocalHandler
-	// Here, if not nil, is a node's part of a command that concerns all nodes. It runs when another
-	// node asks for it with the same words.
+	// ForPeer is set for commands that involve all nodes. It runs this node's part of the command when a peer queries
+	// for it.
 	ForPeer PeerHandler
-	// InTurn tells that in a transaction this node's part is done in its turn, too, as the commands behind it may need it.
+	// AlsoInTx is true if a postponed command also runs locally at its original position in a transaction, because
+	// later commands may depend on it.
 	AlsoInTx bool
-	// Prepare, if not nil, returns the part of the command that is too slow for an event loop, or nil if there is none.
-	// A transaction does that work on its own goroutine before Run, which finds the result in saga.Tx.Prepared.
+	// Prepare is optional. It returns the part of the command that is too slow for an event loop, or nil if there is
+	// none. A transaction does that work on its own goroutine before it calls Run, which finds the result in
+	// saga.Tx.Prepared.
 	Prepare func(srv *Server, args [][]byte) (work func() any)
-	// Waits tells that its reply comes later also on a node that is alone, so it never runs inside a transaction.
+	// Async is true if the command replies asynchronously even on an isolated node, so a transaction must always
+	// postpone it.
 	Async bool
-	// Wide tells whether a command with these words concerns all nodes; nil: with any words.
+	// ClusterWide reports whether the command involves all nodes when it is given these arguments. If ClusterWide is
+	// nil, a command with ForPeer always does.
 	ClusterWide func(args [][]byte) bool
 }
 
-// Sagas runs calls by messages.
+// Sagas runs calls as message-driven sagas.
 type Sagas interface {
 	// Submit runs the call, which must own its memory. done is called once, on any goroutine, when the
 	// reply is in call.Out or the call has blocked.
 	Submit(d coordinator.Driver, call *saga.Call, done func())
-	// Drive is Submit for a call whose saga is driven by the loop of d.
+	// Drive is like Submit, but the saga is coordinated by the event loop of d.
 	Drive(d coordinator.Driver, ticket uint64, call *saga.Call, post func(func()))
-	// NewGrouper returns a grouper, which runs calls of one loop together.
+	// NewBatcher returns a batcher, which combines calls from one event loop into a single saga.
 	NewBatcher() *coordinator.Batcher
-	// Handoff prepares a blocked call to go on as its waiter's saga. done is as in Submit.
+	// Handoff prepares a blocked call to continue as its waiter's saga. done is called as in Submit.
 	Handoff(id engine.SagaID, call *saga.Call, done func()) func(db int, key []byte, position uint64)
-	// Await makes the waiter of a blocked call known to shards of other nodes, and
-	// RemoveWaiter takes it out of the queues of its keys.
+	// Await registers the waiter of a blocked call so that shards on other nodes can wake it. RemoveWaiter removes a
+	// waiter from the queues of its keys.
 	RegisterWaiter(w *engine.Waiter)
 	RemoveWaiter(w *engine.Waiter, db int, keys [][]byte)
-	// Unwatch ends watches.
+	// Unwatch removes watches from their shards.
 	Unwatch(watches []saga.Watch)
 }
 
-// Limits are the settings that sessions read at every command or connection. CONFIG SET replaces them as a
-// whole.
+// Limits holds the settings that sessions read for every command or connection. A published Limits is immutable; CONFIG
+// SET replaces it as a whole.
 type Limits struct {
 	Access
 	Replication
 	MaxClients    int
 	MaxBulk       int64 // proto-max-bulk-len
 	MaxQuery      int64 // client-query-buffer-limit
-	MaxMemory     int64 // maxmemory, 0: as much as there is
-	IdleSeconds   int   // timeout, 0: never
-	AuthSeconds   int   // auth-timeout, 0: never
-	KeepAlive     int   // tcp-keepalive, seconds
+	MaxMemory     int64 // maxmemory; 0 means unlimited
+	IdleSeconds   int   // timeout; 0 means never
+	AuthSeconds   int   // auth-timeout; 0 means never
+	KeepAlive     int   // tcp-keepalive, in seconds
 	BusyMillis    int64 // busy-reply-threshold
 	ProtectedMode bool
-	CannotSave    bool  // the keys could not be saved, so they must not change: stop-writes-on-bgsave-error
-	DiskFull      bool  // the disk has no room for the node's log
-	FullShards    []int // the shards of the cluster that have reached data.Capacity, see NoteFullShards
+	CannotSave    bool  // the last save failed and stop-writes-on-bgsave-error rejects writes
+	DiskFull      bool  // the disk that holds the node's log is full
+	FullShards    []int // shards in the cluster that have reached data.Capacity; see ReportFullShards
 	Debug         DebugAccess
 	Output        [3]OutputLimit // client-output-buffer-limit by class
 	Slow          SlowLimits
 }
 
-// DebugAccess is enable-debug-command.
+// DebugAccess is the value of enable-debug-command.
 type DebugAccess uint8
 
-// Who may use DEBUG.
+// These values determine which clients may use DEBUG.
 const (
 	DebugNobody DebugAccess = iota
 	DebugAll
 	DebugLocal // clients on the loopback interface
 )
 
-// Config is the node's settings as CONFIG sees them.
+// Config is the interface through which CONFIG accesses the node's settings.
 type Config interface {
 	SettingsSwapper
 	// Get returns the settings whose names match one of the patterns.
 	Get(patterns [][]byte) []ConfigPair
-	// Set takes pairs of name and value, all or none. The error is the client's
-	// answer, and empty if they are taken.
+	// Set atomically applies pairs of name and value. It returns the error reply for the client, or "" on success.
 	Set(pairs [][]byte) reply.Error
-	// Split checks pairs as Set does, and separates those of the whole cluster, with their values as
-	// CONFIG GET shows them, from those of this node.
+	// Split validates pairs like Set, and separates the cluster-wide settings from the node-local ones. The
+	// cluster-wide values are normalized to the form that CONFIG GET returns.
 	Split(pairs [][]byte) (wide []string, owned [][]byte, err reply.Error)
-	// Adopt applies the cluster's settings, pairs of name and value. The error names those that this node
-	// cannot apply; the others are applied.
+	// Adopt applies cluster-wide settings, given as pairs of name and value. The error lists the settings that this
+	// node could not apply. All others are applied regardless.
 	Adopt(pairs []string) error
-	// Value returns the value of a setting that exists.
+	// Value returns the value of a setting, which must exist.
 	Value(name string) string
-	// Changes returns the settings that have changed since the start, or since the last Rewrite that has succeeded.
+	// Changes returns the settings that have changed since startup or since the last successful Rewrite.
 	Changes() []conf.Change
-	// Rewrite calls write with them, one call at a time.
+	// Rewrite calls write with the result of Changes. Concurrent calls are serialized.
 	Rewrite(write func(changes []conf.Change) error) error
 }
 
-// ConfigPair is one setting.
+// ConfigPair is the name and value of one setting.
 type ConfigPair struct{ Name, Value string }
 
-// OutputLimit is one class of client-output-buffer-limit, in bytes and seconds.
+// OutputLimit is the client-output-buffer-limit of one client class. Hard and Soft are in bytes.
 type OutputLimit struct {
 	Hard, Soft  int64
 	SoftSeconds int
 }
 
-// The classes of client-output-buffer-limit.
+// These are the client classes of client-output-buffer-limit.
 const (
 	ClassNormal = iota
 	ClassReplica
 	ClassPubSub
 )
 
-// Server is what all sessions of a node share.
+// Server holds the state that all sessions of a node share.
 type Server struct {
 	Table  *command.Table
 	Env    *saga.Env
 	Sagas  Sagas
 	Limits atomic.Pointer[Limits]
-	// Engine is the shards' part of the configuration.
+	// Engine holds the settings that shards use.
 	Engine atomic.Pointer[engine.Config]
-	// NonLoopback tells that other machines can connect, whose clients protected mode refuses if there is
-	// no password.
+	// NonLoopback is true if the node listens on an address that other machines can reach. In protected mode, their
+	// clients are rejected unless a password is set.
 	NonLoopback bool
 	Stats       Stats
 	Metrics     CommandMetrics
@@ -169,103 +172,105 @@ type Server struct {
 	ACL         AccessControl
 	Hub         Hub
 	Config      Config
-	Cluster     Cluster // nil: the node is not in a cluster
+	Cluster     Cluster // nil on an isolated node
 	Shutdown    Shutdown
 	Saver       Saver
 	Downstreams Downstreams
 	Importer    Importer
-	Feed        *feed.Feed // takes what replicas are to hear besides changes of keys
-	Tracker     Tracker    // nil: clients have none
+	Feed        *feed.Feed // carries commands other than key changes to downstream servers
+	Tracker     Tracker    // nil if client-side caching is unavailable
 
-	// RunID is the node's own, 40 hexadecimal digits, new at each start.
+	// RunID identifies this run of the node. It consists of 40 random hexadecimal digits.
 	RunID string
 
-	// Streams lead to the other nodes.
+	// PeerNet holds the connections to the other nodes.
 	PeerNet *peer.Network
 
 	loading   loading
 	admission admission
-	// lease is when the node's right to serve its shards ends, by clock.Now.
+	// lease is the time at which the node's right to serve its shards expires, as measured by clock.Now.
 	lease atomic.Int64
 	stall atomic.Pointer[cluster.Stall]
 
-	commands []Command // by ID; of others than local ones only the row
+	commands []Command // indexed by command ID; the zero value for non-local commands
 	nextID   atomic.Uint64
 	mu       sync.Mutex
 	clients  map[uint64]*Session
 }
 
-// Saves saves the keys of the whole cluster in a file of this node.
+// Saver saves the keys of the whole cluster to a file on this node.
 type Saver interface {
-	// Begin begins to save, unless that is under way, and returns at once. done is called when it has ended, on any
-	// goroutine.
+	// Begin starts a save and returns immediately. It returns false if a save is already in progress. Otherwise done is
+	// called, on any goroutine, when the save ends.
 	Begin(done func(error)) bool
-	// Status tells of this node's saves, and when any node of the cluster has saved the keys last.
+	// Status returns the state of this node's saves, and the time of the last save by any node.
 	Status() SaveStatus
-	// Rewrite begins to shorten the log on the node's disk, unless that is under way.
+	// Rewrite starts compacting the node's on-disk log. It returns false if a compaction is already in progress.
 	Rewrite() bool
 }
 
-// Reading is how far a node is that reads its file.
+// LoadProgress is the progress of a node that is loading its data from disk.
 type LoadProgress struct {
-	Began       time.Time // zero: it does not
-	Read, Total int64     // bytes
+	Began       time.Time // zero if the node is not loading
+	Read, Total int64     // in bytes
 }
 
-// LogStatus tells of the log on the node's disk.
+// LogStatus describes the node's on-disk log.
 type LogStatus struct {
-	On, Full bool // Full: the disk has no room
+	On, Full bool // Full is true if the disk is out of space
 	Bytes    int64
 	persist.Stats
 }
 
-// SaveStatus is what INFO shows of saves.
+// SaveStatus holds the persistence state that INFO reports.
 type SaveStatus struct {
-	Last    time.Time     // the cluster's last one that has not failed; zero: there was none
-	Changes uint64        // that the shards had counted by then
-	Failed  bool          // the one after it has failed
-	Began   time.Time     // of the one under way, zero: there is none
-	Took    time.Duration // the last one of this node, -1: there was none
-	Count   int           // of this node
-	Done    int64         // keys that the one under way has written
-	// Unloaded is a snapshot file on this node with data that the cluster has not loaded, or nil.
+	Last    time.Time     // time of the cluster's last successful save, or zero
+	Changes uint64        // the shards' change count at that save
+	Failed  bool          // a later save has failed
+	Began   time.Time     // start of the save in progress, or zero
+	Took    time.Duration // duration of this node's last save, or -1 if there was none
+	Count   int           // number of saves by this node
+	Done    int64         // keys written by the save in progress
+	// Unloaded is a snapshot file on this node whose data the cluster has not loaded, or nil.
 	Unloaded *stats.SnapshotFile
 	Loading  LoadProgress
 	Log      LogStatus
-	Loaded   int // keys that were read when the node founded its cluster
-	Expired  int // keys that were not, as their time had come
+	Loaded   int // keys loaded when this node bootstrapped the cluster
+	Expired  int // keys skipped during that load because they had expired
 }
 
-// Shutdown ends the node, after it has moved its shards to others.
+// Shutdown stops the node after handing off its shards to other nodes.
 type Shutdown interface {
-	// Begin starts a shutdown and returns at once. If the shutdown fails, failed is called, on any goroutine;
-	// it may be nil.
+	// Begin starts a shutdown and returns immediately. If the shutdown fails, it calls failed on any goroutine. failed
+	// may be nil.
 	Begin(o ShutdownOptions, failed func(reply.Error))
-	// Abort aborts a shutdown. It is false if there was none, or it was too late. It may wait for the catalog.
+	// Abort cancels a shutdown. It returns false if none is in progress or it is too late to cancel. It may wait for
+	// the catalog.
 	Abort() bool
 }
 
-// ShutdownOptions are the options of SHUTDOWN that have an effect.
+// ShutdownOptions holds the options of SHUTDOWN.
 type ShutdownOptions struct {
-	Now             bool // do not move shards
-	Force           bool // end even if some shards cannot be moved
-	Save            bool // a node that is alone saves the keys, whatever the settings say
-	NoSave          bool // it does not, whatever they say
-	IgnoreSaveError bool // end even if the keys cannot be saved
+	Now             bool // do not hand off shards
+	Force           bool // stop even if some shards cannot be handed off
+	Save            bool // if this is the only node, save regardless of the settings
+	NoSave          bool // do not save, regardless of the settings
+	IgnoreSaveError bool // stop even if the save fails
 }
 
-// Hub is the part of pub/sub that sessions need.
+// Hub is the subset of the pub/sub hub that sessions use.
 type Hub interface {
-	// Leave ends all subscriptions of a session that has closed.
+	// RemoveSession removes all subscriptions of a session that has been closed or reset.
 	RemoveSession(s *Session)
-	// Show shows a command to the clients that monitor. by has sent it; nil: a script calls it.
+	// FeedMonitors sends a command to the MONITOR clients. by is the session that sent it, or nil if a script called
+	// it.
 	FeedMonitors(by *Session, db int, words [][]byte)
-	// Counts returns how many channels, patterns and shard channels have
-	// subscribers. It may be called from any goroutine.
+	// Counts returns the number of subscribed clients on this node, and the numbers of channels, patterns and shard
+	// channels that they subscribe to. It may be called from any goroutine.
 	Counts() (clients, channels, patterns, shardChannels int)
 }
 
-// Stats are counters for INFO. Loops update them once a turn.
+// Stats holds the counters reported by INFO. Event loops update them once per iteration.
 type Stats struct {
 	Connections, Rejected    atomic.Uint64
 	Commands, Errors         atomic.Uint64
@@ -276,11 +281,11 @@ type Stats struct {
 	OutputDisconnects        atomic.Uint64
 	QueryDisconnects         atomic.Uint64
 	EvictedClients           atomic.Uint64
-	// Arriving is how many bytes of large words have arrived whose commands are not complete.
+	// Arriving is the number of bytes received so far for large arguments of incomplete commands.
 	Arriving atomic.Int64
 }
 
-// NewServer makes a server. Limits, Engine and Hub must be set before sessions are opened.
+// NewServer returns a new server. The caller must set Limits, Engine and Hub before any session is opened.
 func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 	srv := &Server{
 		Table: env.Table, Env: env, Sagas: sagas,
@@ -310,47 +315,47 @@ func NewServer(env *saga.Env, sagas Sagas, commands []Command) *Server {
 // newRunID returns 20 random bytes as hexadecimal digits.
 func newRunID() string {
 	var id [20]byte
-	_, _ = rand.Read(id[:]) // never fails: it ends the process instead
+	_, _ = rand.Read(id[:]) // never returns an error; it terminates the process instead
 	return hex.EncodeToString(id[:])
 }
 
-// worker is what the sessions of a loop share.
+// worker holds the state that the sessions of one event loop share.
 type worker struct {
 	srv            *Server
-	fenced         bool         // the node may not serve its shards, as of now
-	runner         *saga.Runner // nil: none was needed yet
-	now            int64        // Unix milliseconds, when the clock was read last
-	clockRead      bool         // now was read in this turn, and after this input
+	fenced         bool         // the node was fenced when the clock was last read
+	runner         *saga.Runner // created on first use
+	now            int64        // the last clock reading, in Unix milliseconds
+	clockRead      bool         // now was read in this iteration, after the current input arrived
 	loop           *peer.Loop
 	lookahead      lookahead
 	pools          reorderPools
 	metrics        loopMetrics
 	hot            hotKeySampler
-	lastTimedStart time.Time // of the command that was timed last
+	lastTimedStart time.Time // start time of the most recently timed command
 	loopCounts
 	scratch
 
-	coordinating int // calls in flight that the loop coordinates
-	waiting      int // sessions that await replies
+	coordinating int // in-flight calls that this loop coordinates
+	waiting      int // sessions with pending replies
 	batcher      *coordinator.Batcher
 	wakeup       wakeupTimer
 	dbSize       dbSizer
 }
 
-// scratch is memory that one command after the other uses, so that none allocates it.
+// scratch is memory that consecutive commands reuse to avoid allocations.
 type scratch struct {
 	req    engine.Request
 	call   saga.Call
 	local  LocalCall
-	queue  *multiQueue // nil: in use
+	queue  *multiQueue // a spare queue, or nil
 	remote wire.Request
 	keys   []command.KeyPos
 }
 
-// turnCounts are a loop's counters of this turn, see Stats.
+// loopCounts holds an event loop's counters for the current iteration. See Stats.
 type loopCounts struct{ commands, errors, inline, netIn, netOut uint64 }
 
-// NewWorker implements netloop.Handler.
+// NewWorker implements eventloop.Handler.
 func (srv *Server) NewWorker() any {
 	w := &worker{srv: srv, metrics: loopMetrics{byID: make([]loopCounter, srv.Env.Table.Len())}}
 	if srv.PeerNet != nil {
@@ -359,10 +364,10 @@ func (srv *Server) NewWorker() any {
 	return w
 }
 
-// LoopOf returns the streams of the loop that has this worker.
+// LoopOf returns the peer connections of the event loop that owns the worker w.
 func LoopOf(w any) *peer.Loop { return w.(*worker).loop }
 
-// Turn implements netloop.Handler.
+// EndIteration implements eventloop.Handler.
 func (srv *Server) EndIteration(w any) (mayYield bool) {
 	wk := w.(*worker)
 	wk.startBatches()
@@ -376,12 +381,12 @@ func (srv *Server) EndIteration(w any) (mayYield bool) {
 	return wk.waiting == 0
 }
 
-// Answer implements netloop.Gatherer.
+// FlushReplies implements eventloop.Coalescer.
 func (w *worker) FlushReplies() (sends bool) {
 	return w.loop != nil && (w.loop.Emit() || w.batcher != nil && w.batcher.Pending())
 }
 
-// begin starts the sagas of calls that were grouped.
+// startBatches starts the sagas for batched calls, and a round for any queued DBSIZE requests.
 func (w *worker) startBatches() {
 	w.dbSize.begin()
 	if w.batcher == nil || !w.batcher.Pending() {
@@ -397,7 +402,7 @@ func (w *worker) startBatches() {
 	}
 }
 
-// flush adds what the worker has counted to the totals.
+// flushStats adds the worker's counters to the node's totals.
 func (srv *Server) flushStats(wk *worker) {
 	srv.Stats.Commands.Add(wk.commands)
 	srv.Stats.Inline.Add(wk.inline)
@@ -413,9 +418,9 @@ func (srv *Server) flushStats(wk *worker) {
 	}
 }
 
-// clock returns the time in Unix milliseconds. It reads the clock, and checks the node's lease, once for
-// each input, after that was read from its socket: a loop may stop for seconds between two clients of
-// one turn, and meanwhile another node may have taken over the shards.
+// clock returns the current time in Unix milliseconds. It reads the clock and checks the node's lease once per input,
+// after that input has been read from its socket. Once per iteration would not be enough, because an event loop can
+// stall for seconds between two clients, and its shards may fail over in the meantime.
 func (w *worker) clock() int64 {
 	if !w.clockRead {
 		now := time.Now()
@@ -425,19 +430,20 @@ func (w *worker) clock() int64 {
 	return w.now
 }
 
-// Serve says until when the node may serve its shards, as clock.Now has it.
+// RenewLease sets the time until which the node may serve its shards, as measured by clock.Now.
 func (srv *Server) RenewLease(until time.Duration) {
 	lapsed := srv.Fenced()
 	if lapsed {
 		srv.Env.Liveness.LeaseRegained()
 	}
 	if srv.lease.Store(int64(until)); lapsed && srv.Stats.Blocked.Load() > 0 {
-		requeueBlocked(srv.blockedCommands(), func(b *blockedCommand) *waitQueue { return &b.queues[0] }) // others may have given them up
+		// Other nodes may have dropped these waiters.
+		requeueBlocked(srv.blockedCommands(), func(b *blockedCommand) *waitQueue { return &b.queues[0] })
 	}
 }
 
-// Fenced tells that the node may not serve its shards now: it has not heard from
-// the catalog for so long that others may have been given them.
+// Fenced reports whether the node's lease has expired. A fenced node must not serve its shards, because the catalog may
+// have reassigned them.
 func (srv *Server) Fenced() bool { return srv.fencedAt(time.Now()) }
 
 func (srv *Server) fencedAt(now time.Time) bool {
@@ -446,10 +452,7 @@ func (srv *Server) fencedAt(now time.Time) bool {
 
 const (
 	errMaxClients reply.Error = "ERR max number of clients reached"
-	errProtected  reply.Error = "DENIED This node runs in protected mode: it listens beyond this machine and has no password, " +
-		"so it answers clients on the loopback interface only. Set a password (--requirepass, or CONFIG SET requirepass " +
-		"from the node's own machine), or bind to the loopback interface, or turn protected mode off with " +
-		"CONFIG SET protected-mode no if the network is trusted."
+	errProtected  reply.Error = "DENIED This node is in protected mode: it listens on a non-loopback address and has no password, so it accepts only loopback clients. Set a password (--requirepass, or CONFIG SET requirepass from the node's own machine), bind to the loopback interface, or, if the network is trusted, run CONFIG SET protected-mode no."
 )
 
 func (srv *Server) removeSession(s *Session) {
@@ -459,7 +462,7 @@ func (srv *Server) removeSession(s *Session) {
 	s.setMemoryUsage(sessionRemoved)
 }
 
-// Clients returns the open sessions in the order of their ids.
+// Clients returns the open sessions in ID order.
 func (srv *Server) Clients() []*Session {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()

@@ -13,12 +13,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Session is one client. It reads commands from the client's input, runs or routes them in their
-// order, and answers each. Unless said otherwise, methods are called on the connection's loop.
+// Session represents one client connection. It reads commands from the client, runs or routes them in order, and
+// replies to each. Unless stated otherwise, its methods must be called on the connection's event loop.
 type Session struct {
 	ID     uint64
 	Server *Server
-	Port   *Port // that the client has connected to
+	Port   *Port // the port that the client connected to
 	Conn   *eventloop.Conn
 	ConnSettings
 	Replies Replies
@@ -28,62 +28,63 @@ type Session struct {
 	router   router
 	inflight inflight
 	tx       transaction
-	blocked  *blockedCommand // the blocking command that the client waits in, nil: none
+	blocked  *blockedCommand // the command that the client is blocked in, or nil
 	last     *command.Info
 	poster   loopPoster
 	shared   sharedState
 }
 
-// ConnSettings are what a client has set for its connection. RESET resets them.
+// ConnSettings holds the per-connection state that a client controls. RESET restores the defaults.
 type ConnSettings struct {
 	DB       int
-	Name     string    // as CLIENT SETNAME has it
-	User     *acl.User // the default one until it logs in
+	Name     string    // set by CLIENT SETNAME
+	User     *acl.User // the default user until the client authenticates
 	Authed   bool
-	NoEvict  bool // kept for CLIENT LIST
-	NoTouch  bool // its commands leave the access clocks of keys as they are
-	ReadOnly bool // it has said READONLY: copies may answer its reads
-	Caching  bool // CLIENT CACHING was said for the next command
-	// Tracking is what CLIENT TRACKING was told, nil: it is off. It is replaced, not changed.
+	NoEvict  bool // exempt from maxmemory-clients eviction
+	NoTouch  bool // commands do not update the access times of keys
+	ReadOnly bool // READONLY is on, so replicas may serve reads
+	Caching  bool // CLIENT CACHING applies to the next command
+	// Tracking holds the CLIENT TRACKING options, or is nil if tracking is off. The value is replaced, never modified.
 	Tracking *Tracking
-	// Subs is how many channels, patterns and shard channels are subscribed to, SubKinds how
-	// many of each.
+	// Subs is the total number of subscribed channels, patterns and shard channels. SubKinds holds the number of each
+	// kind.
 	Subs     int
 	SubKinds [3]int
-	SubBytes int              // the total length of their names
-	Monitors bool             // it sees the commands of all clients
-	Debugger Debugger         // nil: its scripts are not debugged
-	Link     *ReplicationLink // nil: it has nothing to do with replication. It is replaced, not changed.
+	SubBytes int              // total length of the subscribed names
+	Monitors bool             // the client is in MONITOR mode
+	Debugger Debugger         // nil unless SCRIPT DEBUG is on
+	Link     *ReplicationLink // nil for ordinary clients; replaced, never modified
 }
 
-// public is what other goroutines may read of a session.
+// sharedState is the part of a session that other goroutines may access.
 type sharedState struct {
 	killed   atomic.Bool
-	buffered atomic.Int64 // its part of the node's client memory, see countClient
+	buffered atomic.Int64 // its share of the node's client memory; see setMemoryUsage
 
 	mu      sync.Mutex
 	info    ClientInfo
 	blocked *blockedCommand
 }
 
-// ClientInfo describes a session as of the end of its last turn, for CLIENT LIST and its kin.
+// ClientInfo is a snapshot of a session at the end of its last iteration, used by CLIENT LIST and similar commands.
 type ClientInfo struct {
 	ConnSettings
-	Library        [2]string // name and version, which RESET does not change
+	Library        [2]string // name and version; not cleared by RESET
 	Command        string
 	Since          time.Time // when the connection was opened
-	Queued         int       // commands between MULTI and EXEC, -1: none
+	Queued         int       // commands queued since MULTI, or -1 outside a transaction
 	QueuedBytes    int
 	QueuedArgs     int
 	Blocked        bool
 	Proto          uint8
 	Unread, Unsent int
-	// Words is the bytes of the large words of an unfinished command that are whole. Word is those of the one that is being
-	// read, and Arrived how many of these have come.
+	// ArgBytes is the total size of the complete large arguments of an unfinished command. LargeArgSize is the size of
+	// the argument that is being read, and LargeArgReceived is how much of it has arrived.
 	ArgBytes, LargeArgSize, LargeArgReceived int
 	Watches, WatchBytes                      int   // the number of watched keys, and the total length of their names
-	LastActive                               int64 // when its last input came, Unix milliseconds
-	authStart                                int64 // when it connected, or lost its authentication by RESET, Unix milliseconds
+	LastActive                               int64 // time of the last input, in Unix milliseconds
+	// When the client connected or was logged out by RESET, in Unix milliseconds.
+	authStart int64
 }
 
 func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
@@ -96,7 +97,7 @@ func newSession(p *Port, c *eventloop.Conn, w *worker) *Session {
 	return s
 }
 
-// restore sets the settings of a new connection.
+// resetSettings restores the settings of a new connection.
 func (s *Session) resetSettings() {
 	users := s.Server.Limits.Load().Users
 	s.ConnSettings = ConnSettings{User: users.Default, Authed: users.NoAuthRequired() && s.Server.Loading() == ""}
@@ -119,7 +120,8 @@ func (s *Session) Reset() {
 	s.Refresh()
 }
 
-// Refresh applies settings, and the session's own authentication, that have changed during a turn.
+// Refresh applies changes to the node's settings, or to the session's authentication, that were made during the current
+// iteration.
 func (s *Session) Refresh() {
 	l := s.Server.Limits.Load()
 	if l != s.input.settings && !s.poster.closed.Load() {
@@ -128,7 +130,7 @@ func (s *Session) Refresh() {
 	s.input.refresh(l, s.Authed || l.Users.NoAuthRequired() && s.Server.Loading() == "")
 }
 
-// Info describes the session. It may be called from any goroutine.
+// Info returns a snapshot of the session. It may be called from any goroutine.
 func (s *Session) Info() ClientInfo {
 	s.shared.mu.Lock()
 	defer s.shared.mu.Unlock()
@@ -137,7 +139,7 @@ func (s *Session) Info() ClientInfo {
 	return info
 }
 
-// SetLibrary names the client's library, or its version.
+// SetLibrary sets the version of the client's library if version is true, and its name otherwise.
 func (s *Session) SetLibrary(version bool, value string) {
 	s.shared.mu.Lock()
 	defer s.shared.mu.Unlock()
@@ -148,8 +150,8 @@ func (s *Session) SetLibrary(version bool, value string) {
 	}
 }
 
-// Publish updates Info. input is the least number of unread bytes to show: those of a command that is
-// answered after its turn.
+// UpdateInfo updates the snapshot that Info returns. input is the minimum number of unread bytes to report, which
+// accounts for a command whose reply is written in a later iteration.
 func (s *Session) UpdateInfo(input int) {
 	queued, queuedBytes, queuedArgs := -1, 0, 0
 	if q := s.tx.queue; q != nil {
@@ -161,7 +163,7 @@ func (s *Session) UpdateInfo(input int) {
 	}
 	p := &s.shared
 	p.mu.Lock()
-	i := &p.info // changed in place, as a copy of it costs each turn some 20 ns
+	i := &p.info // updated in place, because a copy would cost about 20 ns per iteration
 	i.ConnSettings, i.Command, i.Queued, i.QueuedBytes = s.ConnSettings, name, queued, queuedBytes
 	i.Blocked, i.Proto, i.LastActive = s.blocked != nil || s.input.held, s.Conn.W.Proto, s.input.lastActive
 	i.Unread = max(s.Conn.Unread(), s.input.size, input)
@@ -174,10 +176,10 @@ func (s *Session) UpdateInfo(input int) {
 	p.mu.Unlock()
 }
 
-// Input returns how many bytes of input the session got in this turn.
+// InputBytes returns the number of input bytes that the session received in this iteration.
 func (s *Session) InputBytes() int { return s.input.size }
 
-// Closed implements netloop.Session.
+// Closed implements eventloop.Session.
 func (s *Session) Closed() {
 	s.poster.close()
 	s.input.releaseLargeArgs()
@@ -198,7 +200,7 @@ func (s *Session) Closed() {
 	s.Server.removeSession(s)
 }
 
-// isLocal tells whether a client is on this machine.
+// isLocal reports whether a client is connected from this machine.
 func isLocal(c *eventloop.Conn) bool {
 	a, err := netip.ParseAddrPort(c.Remote)
 	return c.IsUnix() || err == nil && a.Addr().Unmap().IsLoopback()

@@ -13,50 +13,51 @@ import (
 	"github.com/troupedb/troupe/shard/command"
 )
 
-// SLOWLOG. A command takes from when it begins until its reply is there: with the way to other nodes and the wait
-// for locks. As in Redis, the wait that a client has asked for, by BLPOP or WAIT, does not count. To read the clock
-// twice for every command would cost a pipeline a tenth of its speed, so commands that are quick by nature are timed
-// only as INFO does it, once a turn.
+// This file implements SLOWLOG. A command's duration runs from its start until its reply is available, including round
+// trips to other nodes and lock waits. As in Redis, it excludes waiting that the client asked for, as with BLPOP or
+// WAIT. Reading the clock twice per command would reduce pipelined throughput by about 10%, so fast commands are only
+// sampled for INFO, once per iteration.
 
-// SlowLimits are the settings of SLOWLOG.
+// SlowLimits holds the settings for SLOWLOG and LATENCY.
 type SlowLimits struct {
-	Micros      int64 // slowlog-log-slower-than, below 0: nothing is logged
+	Micros      int64 // slowlog-log-slower-than; a negative value disables the log
 	Entries     int64 // slowlog-max-len
-	SpikeMillis int64 // latency-monitor-threshold, 0: latencies are not monitored
-	Tracking    bool  // latency-tracking: calls are counted by how long they took
+	SpikeMillis int64 // latency-monitor-threshold; 0 disables monitoring
+	Tracking    bool  // latency-tracking, which enables per-command histograms
 }
 
 const (
-	// fineMicros: who asks for less wants to see quick commands, too, and pays for it.
+	// fineGrainedMicros is the slow log threshold below which fast commands are also timed individually, despite the
+	// cost.
 	fineGrainedMicros = 1000
-	// quickWords is how many words a quick command has at most.
+	// maxFastArgs is the number of arguments above which a fast command is timed individually.
 	maxFastArgs = 64
 )
 
-// quick tells whether a command's time does not depend on how large its value is.
+// isFast reports whether a command's running time is independent of the size of its value.
 func isFast(info *command.Info) bool {
 	return info.Flags&command.Fast != 0 && info.Flags&command.Blocking == 0 || info.Spec.Complexity == "O(1)"
 }
 
-// timesAll tells whether each call of a command with so many words is timed.
+// timesEveryCall reports whether every call of a command with this number of arguments is timed.
 func (l *SlowLimits) timesEveryCall(fast bool, args int) bool {
 	return l.enabled() && (!fast || args > maxFastArgs || l.Micros >= 0 && l.Micros < fineGrainedMicros)
 }
 
 func (l *SlowLimits) enabled() bool { return l.Micros >= 0 || l.SpikeMillis > 0 }
 
-// timing is a command that has begun and is not answered yet.
+// timing tracks the duration of a command whose reply is pending.
 type timing struct {
 	start   time.Time
-	args    argbuf.Packed // as SLOWLOG shows them, empty: it does not want the command
-	info    *command.Info // nil: its statistics do not want it
-	calls   uint64        // of these, for how many it stands; 0: for those of its turn, which has not ended
-	took    time.Duration // if it was answered before that
-	blocked time.Duration // for how long it was blocked
+	args    argbuf.Packed // the arguments for SLOWLOG, or empty if the command is not logged
+	info    *command.Info // nil if the duration is not recorded in the command statistics
+	calls   uint64        // number of calls represented; 0 until the iteration ends and the number is known
+	took    time.Duration // set if the reply arrived before calls was known
+	blocked time.Duration // time spent blocked
 }
 
-// awaited returns the timing of a command that was dispatched, nil if it is answered. Else it goes on elsewhere,
-// perhaps with a ticket.
+// pendingTiming returns the timing of a dispatched command that is still running elsewhere, with or without a ticket.
+// It returns nil if the command has completed.
 func (r *router) pendingTiming(ticket uint64, start time.Time) *timing {
 	t := &r.timing
 	if a := r.s.Replies.find(ticket); a != nil {
@@ -73,7 +74,8 @@ func (r *router) pendingTiming(ticket uint64, start time.Time) *timing {
 	return *t
 }
 
-// timed gives SLOWLOG a command that was dispatched. shown appends its words as the log shows them.
+// submitSlowlog submits a dispatched command to SLOWLOG, either now or when it completes. appendArgs appends its
+// arguments in the form in which they are logged.
 func (r *router) submitSlowlog(ticket uint64, start time.Time, took time.Duration, appendArgs func(argbuf.Packed) argbuf.Packed) {
 	if t := r.pendingTiming(ticket, start); t != nil {
 		t.args = appendArgs(t.args[:0])
@@ -82,14 +84,14 @@ func (r *router) submitSlowlog(ticket uint64, start time.Time, took time.Duratio
 	}
 }
 
-// blockedSince takes a wait that ends now out of the time of the command that the client waits for.
+// excludeBlockedTime excludes the wait from began until now from the duration of the client's current command.
 func (r *router) excludeBlockedTime(began time.Time) {
 	if r.timing != nil {
 		r.timing.blocked += time.Since(began)
 	}
 }
 
-// answered ends the timing of a command that went on elsewhere; t may be nil.
+// finishTiming records the duration of a command that ran elsewhere. t may be nil.
 func (r *router) finishTiming(t *timing) {
 	if t == nil {
 		return
@@ -99,7 +101,7 @@ func (r *router) finishTiming(t *timing) {
 		r.logSlow(t.start, took, t.args)
 	}
 	if t.info != nil && t.calls == 0 {
-		t.took = took // Calls.add goes on
+		t.took = took // CommandMetrics.merge records it
 		return
 	}
 	if srv := r.s.Server; t.info != nil {
@@ -108,7 +110,7 @@ func (r *router) finishTiming(t *timing) {
 	r.s.w.metrics.free.put(t)
 }
 
-// slow notes a latency, and tells whether SLOWLOG has the command.
+// recordLatency passes a duration to the latency monitor, and reports whether the command belongs in the slow log.
 func (r *router) recordLatency(took time.Duration) bool {
 	l := &r.s.Server.Limits.Load().Slow
 	r.s.Server.Metrics.Latency.Record(CommandEvent, took, l.SpikeMillis)
@@ -125,21 +127,21 @@ func (r *router) logSlow(start time.Time, took time.Duration, args argbuf.Packed
 
 // SlowCommand is an entry of SLOWLOG.
 type SlowCommand struct {
-	ID           uint64 // no other entry of the cluster has it, and later ones of the node have larger ones
+	ID           uint64 // unique in the cluster, and increasing on each node
 	Began        int64  // Unix microseconds
 	Took         int64  // microseconds
 	Args         argbuf.Packed
-	Client, Name string // its address, and as CLIENT SETNAME has it
+	Client, Name string // the client's address, and its name from CLIENT SETNAME
 }
 
-// SlowLog has the latest slow commands of this node's clients.
+// SlowLog holds the most recent slow commands of this node's clients. It is safe for concurrent use.
 type SlowLog struct {
 	mu   sync.Mutex
-	list []SlowCommand // in the order in which they ended
+	list []SlowCommand // in order of completion
 }
 
-// add adds an entry, with a copy of its words. Under overload every command is slow, so that takes the memory of the
-// entry which it pushes out.
+// add appends an entry with a copy of its arguments. Under overload every command is slow, so the copy reuses the
+// memory of the evicted entry.
 func (l *SlowLog) add(c SlowCommand, limit int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,7 +157,7 @@ func (l *SlowLog) add(c SlowCommand, limit int64) {
 	}
 }
 
-// Latest returns the last n entries, the latest first; all, if n is below 0.
+// Latest returns the last n entries, newest first, or all entries if n is negative.
 func (l *SlowLog) Latest(n int64) []SlowCommand {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -171,7 +173,7 @@ func (l *SlowLog) Latest(n int64) []SlowCommand {
 	return latest
 }
 
-// Len returns how many entries there are.
+// Len returns the number of entries.
 func (l *SlowLog) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,13 +187,14 @@ func (l *SlowLog) Reset() {
 	l.list = nil
 }
 
-// What an entry shows of a command, as in Redis.
+// These constants limit how much of a command an entry shows, as in Redis.
 const (
 	maxLoggedArgs     = 32
-	maxLoggedArgBytes = 128 // of each
+	maxLoggedArgBytes = 128 // per argument
 )
 
-// secrets are the words behind which passwords stand, and how many.
+// secretArgs maps a command name to the keywords that precede secrets, and each keyword to the number of secret
+// arguments that follow it.
 var secretArgs = map[string]map[string]int{
 	"acl|setuser":   {"setuser": math.MaxInt},
 	"auth":          {"auth": 2},
@@ -201,7 +204,8 @@ var secretArgs = map[string]map[string]int{
 	"troupe|import": {"inspect": 1, "start": 1, "data": 1},
 }
 
-// logged appends a command's words as the log shows them: shortened, and without passwords.
+// appendLoggedArgs appends a command's arguments in the form in which they are logged: truncated, and with secrets
+// redacted.
 func appendLoggedArgs(to argbuf.Packed, info *command.Info, args [][]byte) argbuf.Packed {
 	for i, arg := range redacted(info, args[:min(len(args), maxLoggedArgs)]) {
 		switch {
@@ -217,7 +221,7 @@ func appendLoggedArgs(to argbuf.Packed, info *command.Info, args [][]byte) argbu
 	return to
 }
 
-// redacted returns a command's words without passwords: args itself, if it has none.
+// redacted returns a command's arguments with secrets replaced. It returns args itself if the command takes no secrets.
 func redacted(info *command.Info, args [][]byte) [][]byte {
 	secretCounts := secretArgs[info.FullName]
 	if secretCounts == nil {
@@ -232,7 +236,8 @@ func redacted(info *command.Info, args [][]byte) [][]byte {
 	return shown
 }
 
-// logged appends the only command of a transaction, or EXEC and each command as one word.
+// appendSlowlogArgs appends the slow log arguments for a transaction. A single command is logged as itself. Otherwise
+// the entry is EXEC, followed by one argument per command.
 func (q *multiQueue) appendSlowlogArgs(to argbuf.Packed) argbuf.Packed {
 	if len(q.commands) == 1 {
 		return appendLoggedArgs(to, q.commands[0].Cmd, q.commands[0].Args)
@@ -241,15 +246,16 @@ func (q *multiQueue) appendSlowlogArgs(to argbuf.Packed) argbuf.Packed {
 	all := append(few[:0], []byte("EXEC"))
 	for i := range q.commands[:min(len(q.commands), maxLoggedArgs)] {
 		c := &q.commands[i]
-		all = append(all, joinArgs(appendLoggedArgs(to[len(to):], c.Cmd, c.Args))) // in memory that is free until the end
+		// Uses the spare capacity of to as scratch space.
+		all = append(all, joinArgs(appendLoggedArgs(to[len(to):], c.Cmd, c.Args)))
 	}
 	for range len(q.commands) - maxLoggedArgs {
-		all = append(all, nil) // only their number is shown
+		all = append(all, nil) // only the number of these commands is logged
 	}
 	return appendLoggedArgs(to, &command.Info{}, all)
 }
 
-// spaced returns words with spaces between them.
+// joinArgs joins arguments with spaces.
 func joinArgs(args argbuf.Packed) []byte {
 	text := make([]byte, 0, len(args))
 	for arg := []byte(nil); len(args) > 0; {
@@ -259,7 +265,7 @@ func joinArgs(args argbuf.Packed) []byte {
 	return text[:len(text)-1]
 }
 
-// LogLine returns a command as one line for a log: shortened, and without passwords.
+// LogLine formats a command as a single line for logging, truncated and with secrets redacted.
 func LogLine(info *command.Info, args [][]byte) string {
 	return string(joinArgs(appendLoggedArgs(nil, info, args)))
 }

@@ -2,7 +2,7 @@ package session
 
 import "github.com/troupedb/troupe/shard/command"
 
-// Commands are the commands of transactions.
+// Commands lists the transaction commands and this package's internal commands.
 var Commands = []Command{
 	{Spec: &busySpec, ForPeer: busyForPeer},
 	{Spec: &deniedSpec, Run: replyDenied},
@@ -19,7 +19,7 @@ var multiSpec = command.Spec{
 	Number:     142,
 	Group:      command.GroupTransactions,
 	Since:      "1.2.0",
-	Summary:    "Begins a transaction",
+	Summary:    "Starts a transaction",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.Immediate,
@@ -32,8 +32,8 @@ var execSpec = command.Spec{
 	Number:     82,
 	Group:      command.GroupTransactions,
 	Since:      "1.2.0",
-	Summary:    "Runs the transaction that was queued",
-	Complexity: "That of its commands",
+	Summary:    "Executes the commands queued since MULTI",
+	Complexity: "Depends on the queued commands",
 	Arity:      1,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.SkipSlowlog | command.Immediate,
 	ACL:        command.CatTransaction,
@@ -45,8 +45,8 @@ var discardSpec = command.Spec{
 	Number:     76,
 	Group:      command.GroupTransactions,
 	Since:      "2.0.0",
-	Summary:    "Forgets the transaction that was begun",
-	Complexity: "O(N), N the commands queued",
+	Summary:    "Discards the commands queued since MULTI",
+	Complexity: "O(N), where N is the number of queued commands",
 	Arity:      1,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.Immediate,
 	ACL:        command.CatTransaction,
@@ -58,7 +58,7 @@ var watchSpec = command.Spec{
 	Number:     233,
 	Group:      command.GroupTransactions,
 	Since:      "2.2.0",
-	Summary:    "Makes the next EXEC fail if one of the keys changes before it",
+	Summary:    "Makes the next EXEC fail if any of the keys is modified first",
 	Complexity: "O(1) a key",
 	Arity:      -2,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy | command.Immediate,
@@ -77,7 +77,7 @@ var unwatchSpec = command.Spec{
 	Number:     232,
 	Group:      command.GroupTransactions,
 	Since:      "2.2.0",
-	Summary:    "Forgets the watched keys",
+	Summary:    "Stops watching all keys",
 	Complexity: "O(1)",
 	Arity:      1,
 	Flags:      command.NoScript | command.Loading | command.Stale | command.Fast | command.AllowBusy,

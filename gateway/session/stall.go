@@ -2,7 +2,7 @@ package session
 
 import "github.com/troupedb/troupe/coordinator/cluster"
 
-// Stall returns what the node's watchdog has last found. It is the zero value while the node makes progress.
+// Stall returns the latest finding of the node's watchdog. It is the zero value while the node is making progress.
 func (srv *Server) Stall() cluster.Stall {
 	if stall := srv.stall.Load(); stall != nil {
 		return *stall
@@ -10,5 +10,5 @@ func (srv *Server) Stall() cluster.Stall {
 	return cluster.Stall{}
 }
 
-// SetStall sets what Stall returns.
+// SetStall sets the value that Stall returns.
 func (srv *Server) SetStall(stall cluster.Stall) { srv.stall.Store(&stall) }

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Target returns how a client reaches this node, for the commands that the node suggests.
+// Target returns the connection options for reaching this node, for use in suggested commands.
 func (srv *Server) Target() suggest.Target {
 	t := srv.Ports.Target
 	if limits := srv.Limits.Load(); limits != nil && limits.Users != nil {
@@ -14,7 +14,7 @@ func (srv *Server) Target() suggest.Target {
 	return t
 }
 
-// Suggest completes the commands that an error reply suggests with the options that reach this node.
+// Suggest adds this node's connection options to the commands that an error reply suggests.
 func (srv *Server) Suggest(e reply.Error) reply.Error {
 	return reply.Error(srv.Target().Complete(string(e)))
 }

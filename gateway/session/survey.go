@@ -10,23 +10,24 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// A survey walks over all keys of the node to find out which names take the memory. It holds a shard for about 100 µs at a
-// time and rests ten times as long, so that clients do not feel it.
+// A survey scans all of the node's keys to find the key patterns that use the most memory. It locks a shard for about
+// 100 µs at a time and then pauses for ten times as long, so that clients are not noticeably affected.
 const (
 	surveyBatchKeys = 200
 	surveyPause     = time.Millisecond
-	surveyMaxAge    = 10 * time.Second // how old one may be before the next begins
-	largestKeyTTL   = 5 * time.Minute  // for how long its largest key is taken to be there
+	surveyMaxAge    = 10 * time.Second // age after which a request starts a new survey
+	largestKeyTTL   = 5 * time.Minute  // how long a survey's largest key is assumed to still exist
 )
 
-// Surveyor makes surveys. Its zero value has made none.
+// Surveyor runs surveys. The zero value is ready to use, and a Surveyor is safe for concurrent use.
 type Surveyor struct {
 	mu      sync.Mutex
 	last    stats.Survey
 	running bool
 }
 
-// Survey returns the last one, or how far the first is, and begins another if that is old. It does not wait.
+// Survey returns the latest survey, or the progress of the first one. It starts a new survey if the latest is too old,
+// and does not block.
 func (s *Surveyor) Survey(srv *Server) stats.Survey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -37,7 +38,8 @@ func (s *Surveyor) Survey(srv *Server) stats.Survey {
 	return s.last
 }
 
-// Largest returns the largest key, if a survey has ended lately. It begins none.
+// Largest returns the largest key found by a recent survey, or the zero value if there is none. It never starts a
+// survey.
 func (s *Surveyor) Largest() (k stats.KeySize) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,13 +49,13 @@ func (s *Surveyor) Largest() (k stats.KeySize) {
 	return k
 }
 
-// surveyed is what a walk has found so far.
+// surveyResult accumulates the findings of a scan.
 type surveyResult struct {
 	names   stats.Patterns
 	largest stats.LargestKeys
 }
 
-// walk looks at all keys once. A shard that leaves meanwhile is counted as far as it was seen.
+// scan visits every key once. If a shard moves away during the scan, only the keys visited so far are counted.
 func (s *Surveyor) scan(srv *Server) {
 	var found surveyResult
 	var local []*shard.Handle
@@ -81,7 +83,8 @@ func (s *Surveyor) scan(srv *Server) {
 	s.last.At, s.last.Patterns, s.last.Largest, s.running = time.Now().UnixMilli(), found.names.List(), found.largest, false
 }
 
-// surveyPart counts some keys from a position on, and returns the next position: the same, if the shard is busy.
+// surveyBatch visits a batch of keys starting at pos and returns the next position. It returns pos unchanged if the
+// shard is busy.
 func surveyBatch(h *shard.Handle, db int, pos uint64, found *surveyResult) (next uint64, seen int) {
 	if !h.Mailbox.TryLockSpin() {
 		time.Sleep(surveyPause)
@@ -98,7 +101,7 @@ func surveyBatch(h *shard.Handle, db int, pos uint64, found *surveyResult) (next
 		found.names.Add(name, size, ks.Arena.Expiry(r) != 0)
 		found.largest.Add(name, size)
 	})
-	if next == pos { // at the end of the shard's slots
+	if next == pos { // reached the end of the shard's slots
 		next = keyspace.ScanEnd
 	}
 	return next, seen

@@ -1,7 +1,7 @@
 package session
 
-// A client that has not authenticated must not be able to keep a place among maxclients from those who can. It is
-// disconnected after auth-timeout, or earlier if the node is full.
+// Unauthenticated clients must not be able to use up maxclients and lock out legitimate ones. Such a client is
+// disconnected after auth-timeout, or earlier if the node has reached maxclients.
 
 const (
 	// authGraceMillis is how long a new client has to authenticate before it can be evicted.
@@ -10,8 +10,8 @@ const (
 	maxEvictionCandidates = 256
 )
 
-// unauthenticatedBefore reports whether the client has been without authentication since before this time, in Unix
-// milliseconds, although the node requires it.
+// unauthenticatedBefore reports whether the node requires authentication and the client has been unauthenticated since
+// before at, in Unix milliseconds.
 func (i *ClientInfo) unauthenticatedBefore(l *Limits, at int64) bool {
 	return !i.Authed && i.authStart < at && !l.Users.NoAuthRequired()
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-// Clients pipeline WATCH, so after a WATCH that has failed the next EXEC must fail too.
+// Clients pipeline WATCH, so a failed WATCH must make the next EXEC fail too.
 func TestFailedWatchFailsExec(t *testing.T) {
 	t.Parallel()
 	tc := newTestCluster(t, 2, false)
@@ -15,7 +15,7 @@ func TestFailedWatchFailsExec(t *testing.T) {
 	expectPrefix := func(want string, args ...string) {
 		t.Helper()
 		if got := c.do(args...); !strings.HasPrefix(got, want) {
-			t.Errorf("%s is answered %q, want %s", args, got, want)
+			t.Errorf("%s replied %q, want prefix %s", args, got, want)
 		}
 	}
 	expectExec := func(want string) {
@@ -35,7 +35,7 @@ func TestFailedWatchFailsExec(t *testing.T) {
 	c.expect("UNWATCH", "+OK")
 	expectExec("*[+OK]")
 
-	// WATCH can also be refused before it runs.
+	// WATCH can also be rejected before it runs.
 	server := tc.nodes[0].Server
 	server.SetLoading("a test")
 	expectPrefix("-LOADING", "WATCH", local)
@@ -49,7 +49,7 @@ func TestFailedWatchFailsExec(t *testing.T) {
 	expectExec("*[+OK]")
 }
 
-// A command that needs every node fails if one does not respond, instead of answering for the others alone.
+// A command that needs every node fails if one does not respond, instead of returning a partial result.
 func TestClusterWideCommandsReportAnUnreachableNode(t *testing.T) {
 	t.Parallel()
 	tc, proxies := newProxiedCluster(t, 2)
@@ -64,7 +64,7 @@ func TestClusterWideCommandsReportAnUnreachableNode(t *testing.T) {
 		"PUBSUB CHANNELS", "PUBSUB NUMSUB news", "PUBSUB NUMPAT",
 	} {
 		if got := c.do(strings.Fields(command)...); !strings.HasPrefix(got, "-CLUSTERDOWN") {
-			t.Errorf("%s is answered %q", command, got)
+			t.Errorf("%s replied %q, want CLUSTERDOWN", command, got)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/gateway/session"
 )
 
-// overhearing notes what the server says at the end of each turn.
+// yieldRecorder records the server's mayYield result at the end of each iteration.
 type yieldRecorder struct {
 	*session.Server
 	mayYield atomic.Bool
@@ -21,8 +21,8 @@ func (o *yieldRecorder) EndIteration(w any) bool {
 	return now
 }
 
-// A loop has time unless one of its clients waits for what others do, and it has again
-// once they have answered or the client has gone.
+// An event loop may yield unless one of its clients has a pending reply. It may yield again once the reply has arrived
+// or the client has disconnected.
 func TestMayYield(t *testing.T) {
 	srv := newClient(t).server
 	srv.Limits.Store(&session.Limits{Access: openAccess(), MaxClients: 10, MaxBulk: 1 << 20, MaxQuery: 1 << 20})
@@ -47,22 +47,23 @@ func TestMayYield(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tc.await("the shard", h.Mailbox.TryLock)
+		tc.await("the shard's mailbox lock", h.Mailbox.TryLock)
 		if _, err := c.Write([]byte(encode("SET k v"))); err != nil {
 			t.Fatal(err)
 		}
-		tc.await("a loop whose client waits", func() bool { return h.Mailbox.UserMessageCount() > 0 && !o.mayYield.Load() })
+		tc.await("the loop to stop yielding", func() bool { return h.Mailbox.UserMessageCount() > 0 && !o.mayYield.Load() })
 		if leaves {
-			if err := c.SetLinger(0); err != nil { // it resets: one that only ends its input has its answer first
+			// Reset the connection, because a half-closed client would still wait for its reply.
+			if err := c.SetLinger(0); err != nil {
 				t.Fatal(err)
 			}
 			c.Close()
-			tc.await("a loop whose client has gone", o.mayYield.Load)
+			tc.await("the loop to yield after the client disconnected", o.mayYield.Load)
 			h.Mailbox.Unlock()
 			continue
 		}
 		h.Mailbox.Unlock()
-		tc.await("a loop whose client has its answer", o.mayYield.Load)
+		tc.await("the loop to yield after the reply", o.mayYield.Load)
 		c.Close()
 	}
 }

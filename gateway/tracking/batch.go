@@ -10,46 +10,48 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// A batch is told after batchPatience at the latest. Sagas have none while maxBatched keys are in batches.
+// A batch is delivered after batchTimeout at the latest. A saga gets no batch if that would put more than
+// maxBatchedKeys keys in batches.
 const (
 	batchTimeout   = 20 * time.Millisecond
 	maxBatchedKeys = 1024
 )
 
-// batches collect the changes of the sagas that this node coordinates. They come from several nodes, and Redis tells those of one
-// command in its order, and in one message to who follows prefixes.
+// batches collects the changes made by the sagas that this node coordinates. The changes arrive from several nodes,
+// whereas Redis reports the changes of one command in order, and in a single message to BCAST clients.
 type batches struct {
-	active atomic.Bool // the node has clients that keep copies
+	active atomic.Bool // the node has tracking clients
 	flush  func(changes, broadcast []engine.Invalidation)
 
 	mu       sync.Mutex
-	byKey    map[string]batchPosition // by key
-	nonEmpty atomic.Bool              // of is not empty
+	byKey    map[string]batchPosition
+	nonEmpty atomic.Bool // byKey is not empty
 }
 
-// batch is the changes of one saga's keys, whoever has made them.
+// batch holds the changes to one saga's keys, regardless of which client made them.
 type batch struct {
 	keys    []string
 	changes []batchedChange
 }
 
-// place is where a key stands in a batch.
+// batchPosition is the position of a key in a batch.
 type batchPosition struct {
 	batch *batch
 	index int
 }
 
-// placed is a change, the index of its key, and whether it is for clients that follow prefixes or for its readers.
+// batchedChange is a change and the index of its key in the batch. broadcast is true if the change is for BCAST
+// clients, and false if it is for the key's readers.
 type batchedChange struct {
 	engine.Invalidation
 	index     int
 	broadcast bool
 }
 
-// Tracked implements session.Copies.
+// Active implements session.Tracker.
 func (s *batches) Active() bool { return s.active.Load() }
 
-// Batch implements session.Copies.
+// Batch implements session.Tracker.
 func (s *batches) Batch(keys []string) (flush func()) {
 	b := s.open(keys)
 	if b == nil {
@@ -63,7 +65,8 @@ func (s *batches) Batch(keys []string) (flush func()) {
 	}
 }
 
-// open begins a batch, of the keys that are in no other one; nil: there is no room.
+// open starts a batch for the keys that are not already in another one. It returns nil if that could exceed
+// maxBatchedKeys.
 func (s *batches) open(keys []string) *batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +86,7 @@ func (s *batches) open(keys []string) *batch {
 	return b
 }
 
-// keep takes the changes of keys that are in batches, and returns the others.
+// absorb adds the changes to batched keys to their batches, and returns the remaining changes.
 func (s *batches) absorb(changes []engine.Invalidation, broadcast bool) (others []engine.Invalidation) {
 	if !s.nonEmpty.Load() {
 		return changes
@@ -100,7 +103,7 @@ func (s *batches) absorb(changes []engine.Invalidation, broadcast bool) (others 
 	return others
 }
 
-// close ends a batch and returns its changes in the order of its keys.
+// close ends a batch and returns its changes in key order.
 func (s *batches) close(b *batch) (changes, broadcast []engine.Invalidation) {
 	s.mu.Lock()
 	for _, key := range b.keys {

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands are those subcommands of CLIENT that are about copies of keys.
+// Commands lists the CLIENT subcommands for client-side caching.
 var Commands = []session.Command{
 	{Spec: &CachingSpec, Run: clientCaching},
 	{Spec: &GetredirSpec, Run: clientGetredir},
@@ -21,14 +21,14 @@ var Commands = []session.Command{
 	{Spec: &TrackingInfoSpec, Run: clientTrackingInfo},
 }
 
-// Row is CLIENT TRACKING.
+// TrackingSpec describes CLIENT TRACKING.
 var TrackingSpec = command.Spec{
 	Name:       "tracking",
 	Number:     410,
 	Group:      command.GroupConnection,
 	Since:      "6.0.0",
-	Summary:    "Tells this connection when keys change of which it keeps copies",
-	Complexity: "O(1), some options may take O(N), N the prefixes",
+	Summary:    "Turns invalidation messages for client-side caching on or off",
+	Complexity: "O(1); some options are O(N), where N is the number of prefixes",
 	Arity:      -3,
 	Flags:      command.NoScript | command.Loading | command.Stale,
 	ACL:        command.CatConnection,
@@ -47,13 +47,13 @@ var TrackingSpec = command.Spec{
 	},
 }
 
-// CachingRow is CLIENT CACHING.
+// CachingSpec describes CLIENT CACHING.
 var CachingSpec = command.Spec{
 	Name:       "caching",
 	Number:     407,
 	Group:      command.GroupConnection,
 	Since:      "6.0.0",
-	Summary:    "Says whether this connection keeps copies of what the next command reads",
+	Summary:    "Sets whether the keys read by the next command are tracked",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -67,13 +67,13 @@ var CachingSpec = command.Spec{
 	},
 }
 
-// GetredirRow is CLIENT GETREDIR.
+// GetredirSpec describes CLIENT GETREDIR.
 var GetredirSpec = command.Spec{
 	Name:       "getredir",
 	Number:     408,
 	Group:      command.GroupConnection,
 	Since:      "6.0.0",
-	Summary:    "The connection that is told in place of this one",
+	Summary:    "Returns the ID of the client that receives this connection's invalidations",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -81,13 +81,13 @@ var GetredirSpec = command.Spec{
 	Route:      command.RouteLocal,
 }
 
-// InfoRow is CLIENT TRACKINGINFO.
+// TrackingInfoSpec describes CLIENT TRACKINGINFO.
 var TrackingInfoSpec = command.Spec{
 	Name:       "trackinginfo",
 	Number:     409,
 	Group:      command.GroupConnection,
 	Since:      "6.2.0",
-	Summary:    "What this connection has asked for with CLIENT TRACKING",
+	Summary:    "Returns the tracking options of this connection",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.NoScript | command.Loading | command.Stale,
@@ -95,7 +95,7 @@ var TrackingInfoSpec = command.Spec{
 	Route:      command.RouteLocal,
 }
 
-// The errors are Redis's.
+// These errors use the wording of Redis.
 const (
 	errOneRedirect reply.Error = "ERR A client can only redirect to a single other client"
 	errNoClient    reply.Error = "ERR The client ID you want redirect to does not exist"
@@ -109,7 +109,7 @@ const (
 	errCachingNo   reply.Error = "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."
 )
 
-// of returns the tracker of a session's node.
+// trackerOf returns the tracker of a session's node.
 func trackerOf(s *session.Session) *Tracker { return s.Server.Tracker.(*Tracker) }
 
 func clientTracking(s *session.Session, r *session.LocalCall) {
@@ -122,7 +122,7 @@ func clientTracking(s *session.Session, r *session.LocalCall) {
 		r.QueryNodes(s, slices.DeleteFunc(s.Server.Peers(), func(n topology.MemberNumber) bool { return n != nodeOf(to) }), r.Args,
 			func(r *session.LocalCall, a session.PeerReplies) {
 				if unresponsive := s.Server.Unresponsive(a); unresponsive != "" {
-					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive + ": its clients are not known"))
+					r.Out.Error(reply.Error("CLUSTERDOWN no answer from " + unresponsive + ": the redirect target could not be checked"))
 					return
 				}
 				applyTracking(s, r, mode, a.Sum() > 0)
@@ -132,7 +132,8 @@ func clientTracking(s *session.Session, r *session.LocalCall) {
 	applyTracking(s, r, mode, r.Tx != nil && nodeOf(mode.Redirect) != s.Server.Env.Topology.Load().Self)
 }
 
-// clientHere tells another node whether the client is there that the command redirects to.
+// redirectExistsForPeer replies with 1 if the command's redirect target is connected to this node, and with 0
+// otherwise.
 func redirectExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) {
 	var mode session.Tracking
 	if len(args) > 3 && parseOptions(args[3:], &mode) == "" && srv.ClientByID(mode.Redirect) != nil {
@@ -142,7 +143,7 @@ func redirectExistsForPeer(srv *session.Server, args [][]byte, w *reply.Writer) 
 	w.Int(0)
 }
 
-// parse reads options into mode.
+// parseOptions parses the options of CLIENT TRACKING into mode.
 func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 	for i := 0; i < len(args); i++ {
 		more := i+1 < len(args)
@@ -176,7 +177,8 @@ func parseOptions(args [][]byte, mode *session.Tracking) reply.Error {
 	return ""
 }
 
-// begin obeys the command. found tells that the client is on another node that is to be told in place of this one.
+// applyTracking validates and applies CLIENT TRACKING. targetOnPeer is true if the redirect target is taken to exist on
+// another node.
 func applyTracking(s *session.Session, r *session.LocalCall, mode *session.Tracking, targetOnPeer bool) {
 	on := engine.IsKeyword(r.Args[2], "ON")
 	switch {
@@ -212,7 +214,7 @@ func applyTracking(s *session.Session, r *session.LocalCall, mode *session.Track
 	case !mode.Broadcast:
 		r.Out.OK()
 		return
-	case r.Tx != nil: // others learn of it a moment later
+	case r.Tx != nil: // a transaction cannot wait, so peers learn of the prefixes shortly afterwards
 		t.updateTrackAll(func() {})
 		t.syncPeers()
 		r.Out.OK()
@@ -223,12 +225,12 @@ func applyTracking(s *session.Session, r *session.LocalCall, mode *session.Track
 	}, func(r *session.LocalCall, _ any) { r.Out.OK() })
 }
 
-// maxPrefixes is how many prefixes one client may track, because every pair of them is checked for an overlap.
+// maxPrefixes limits the number of prefixes per client, because every pair of them is checked for overlap.
 const maxPrefixes = 4096
 
 const errManyPrefixes reply.Error = "ERR too many prefixes for a single client"
 
-// maxPrefixBytes is how long the prefixes of one client may be together, because every changed key is compared with them.
+// maxPrefixBytes limits the total length of a client's prefixes, because every changed key is compared with them.
 const maxPrefixBytes = 256 << 10
 
 const errLongPrefixes reply.Error = "ERR the prefixes of a single client exceed 256 KiB"
@@ -242,7 +244,8 @@ func prefixBytes(mode *session.Tracking) (n int) {
 	return n
 }
 
-// suits tells why a client cannot go from one mode, nil: none, to another.
+// validateMode returns an error if a client cannot switch from prev to mode, and "" otherwise. prev is nil if tracking
+// is off.
 func validateMode(prev, mode *session.Tracking) reply.Error {
 	switch {
 	case !mode.Broadcast && len(mode.Prefixes) > 0:
@@ -300,7 +303,8 @@ func clientCaching(s *session.Session, r *session.LocalCall) {
 
 func clientGetredir(s *session.Session, r *session.LocalCall) { r.Out.Int(RedirectID(s.Tracking)) }
 
-// Redirect returns the client that is told in place of another one: 0 none, -1 if that keeps no copies.
+// RedirectID returns the ID of the client that receives the invalidations for t. It returns 0 if they are not
+// redirected, and -1 if tracking is off.
 func RedirectID(t *session.Tracking) int64 {
 	if t == nil {
 		return -1

@@ -1,23 +1,24 @@
-// Package tracking is a node's part of client-side caching: it tells clients which of the keys that they keep copies of
-// have changed (CLIENT TRACKING).
+// Package tracking implements server-assisted client-side caching (CLIENT TRACKING). Each node has one Tracker, which
+// sends invalidations to clients when keys that they may have cached change.
 //
-// Shards remember which clients have read a key since its last change (engine.Tracking), whichever nodes these are
-// connected to, and say here what has changed. It goes to the node of each client, which puts it behind all replies that
-// are on their way to the client. So no client keeps a value that is older than what it was told last.
+// Shards record which clients, on any node, have read a key since it last changed (engine.Tracking), and report changes
+// to the Tracker. Each invalidation is sent to the client's node, which queues it behind all replies that are in flight
+// to that client. A client therefore never caches a value that is older than its latest invalidation.
 //
-// # None is missing
+// # Reliability
 //
-// What a node tells another one is acknowledged. Where that fails, as a stream breaks, the other one's clients have to
-// forget all copies, and so they have as soon as their own node cannot reach the other. A shard that leaves its node makes
-// the readers of its keys forget them, as does one that has more readers than it may remember.
+// Messages between nodes are acknowledged. If one fails, for example because a connection breaks, the receiver's
+// clients must invalidate all their keys. They also do so as soon as their own node cannot reach a peer. A shard
+// invalidates its keys for their readers when it moves to another node, or when it has more readers than it can track.
 //
-// # The order
+// # Ordering
 //
-// What a command of another node changes rides back with its reply (peer.Riders). So, as in Redis, clients of the writer's
-// node hear of it before the reply to any later command. Where a shard was busy, and at other nodes, it may come after that.
+// Invalidations caused by a forwarded command are piggybacked on its reply (peer.Piggybacker). As in Redis, clients on
+// the writer's node therefore receive them before the reply to any later command. If the shard was busy, or the client
+// is on a different node, they may arrive later.
 //
-// # All keys with a prefix
+// # Broadcast mode
 //
-// Clients in the mode BCAST are told of every change of certain keys. Each node knows the prefixes that the clients of each
-// other one have asked for; CLIENT TRACKING is answered when all have learnt of them.
+// Clients in BCAST mode are notified of every change to keys with certain prefixes. Each node knows the prefixes that
+// the clients of every other node track, and CLIENT TRACKING replies once all nodes have learned of the new prefixes.
 package tracking

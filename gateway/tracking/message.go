@@ -10,40 +10,41 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// topicCopies is the topic of what nodes tell each other. Each message is a list of records.
+// topicTracking is the topic of tracking messages between nodes. Each message is a list of records.
 const topicTracking peer.Topic = 'C'
 
-// The records.
+// These are the record types.
 const (
-	recordInvalidateAll   byte = iota + 1 // all clients are to forget all copies
-	recordChange                          // a key, its readers, and who has changed it
-	recordBroadcastChange                 // the same, also for those that follow prefixes
-	recordRedirected                      // a client, and the keys of which others have copies
-	recordPrefixes                        // all that the sender's clients follow
+	recordInvalidateAll   byte = iota + 1 // all clients must invalidate all keys
+	recordChange                          // a changed key, its readers, and the client that changed it
+	recordBroadcastChange                 // like recordChange, but also for BCAST clients
+	recordRedirected                      // a redirect target and the keys to invalidate
+	recordPrefixes                        // all prefixes that the sender's clients track
 )
 
-// The first byte of an answer. In that to a message that was taken there follow the ids of clients that are gone.
+// A response starts with a status byte. statusAccepted is followed by the IDs of the redirect targets that have
+// disconnected.
 const (
 	statusAccepted byte = iota + 1
-	statusRetry         // later
+	statusRetry         // the message must be sent again later
 )
 
-var errMalformed = errors.New("malformed message about clients' copies")
+var errMalformed = errors.New("malformed tracking message")
 
-// message is what was received.
+// message is a parsed tracking message from a peer.
 type message struct {
 	invalidateAll bool
 	changes       []engine.Invalidation
-	broadcast     []engine.Invalidation // for clients that follow prefixes
+	broadcast     []engine.Invalidation // the changes for BCAST clients
 	redirected    []redirectedKeys
-	hasPrefixes   bool // the sender has told its prefixes
+	hasPrefixes   bool // the message contains the sender's prefixes
 	prefixes      []string
 }
 
-// redirected are keys of which a client's copies are out of date, for another one that it has named.
+// redirectedKeys holds invalidations for a client that is another client's redirect target.
 type redirectedKeys struct {
 	to   uint64
-	keys []string // nil: all
+	keys []string // nil means all keys
 }
 
 func nodeOf(client uint64) topology.MemberNumber { return session.NodeOfClient(int64(client)) }
@@ -52,7 +53,8 @@ func appendString[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-// appendChange appends a change with those of its readers that are connected to a node, n in number.
+// appendChange appends a change record with the readers that are connected to the node to. n is the number of those
+// readers.
 func appendChange(b []byte, c *engine.Invalidation, broadcast bool, to topology.MemberNumber, n int) []byte {
 	kind := recordChange
 	if broadcast {
@@ -68,7 +70,7 @@ func appendChange(b []byte, c *engine.Invalidation, broadcast bool, to topology.
 	return b
 }
 
-// appendRedirected appends keys for a client; all, if there are none.
+// appendRedirected appends the invalidations for a redirect target. An empty list means all keys.
 func appendRedirected(b []byte, to uint64, keys []string) []byte {
 	return appendStrings(binary.AppendUvarint(append(b, recordRedirected), to), keys)
 }
@@ -85,7 +87,7 @@ func appendStrings(b []byte, list []string) []byte {
 	return b
 }
 
-// reader reads numbers and texts. After an error it returns zeros.
+// reader decodes integers and strings. After an error, it returns zero values.
 type reader struct {
 	b      []byte
 	failed bool
@@ -100,7 +102,7 @@ func (r *reader) readUint() uint64 {
 	return v
 }
 
-// count reads the number of what follows, of at least a byte each.
+// readCount reads a number of items and checks it against the remaining input, at one byte or more per item.
 func (r *reader) readCount() int {
 	n := r.readUint()
 	if r.failed = r.failed || n > uint64(len(r.b)); r.failed {
@@ -153,7 +155,8 @@ func (m *message) parse(b []byte) error {
 	return nil
 }
 
-// parseGone returns the ids of clients that are gone, by an answer; ok is false if the message was not taken.
+// parseResponse returns the IDs of the disconnected redirect targets in a response. accepted is false if the peer did
+// not apply the message.
 func parseResponse(response []byte, ok bool) (gone []uint64, accepted bool) {
 	if !ok || len(response) == 0 || response[0] != statusAccepted {
 		return nil, false

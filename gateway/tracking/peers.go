@@ -9,26 +9,27 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// maxUntold is how many bytes may wait to be told to another node. If there are more its clients have to forget all copies.
+// maxPendingBytes limits the records queued for a peer. Beyond the limit, the queue is dropped and the peer's clients
+// must invalidate all keys.
 const maxPendingBytes = 4 << 20
 
-// node is another node: what it is to be told, and what it has told.
+// peerState holds the records to send to a peer, and the prefixes received from it.
 type peerState struct {
 	number      topology.MemberNumber
-	incarnation uint64 // of its process
+	incarnation uint64
 
 	mu             sync.Mutex
-	pending        []byte   // records
-	lost           bool     // something may not have arrived: its clients have to forget all copies
-	needsResponse  bool     // untold has a record whose answer matters, so it does not ride
-	sending        bool     // a message is under way, or about to be
-	ackedVersion   uint64   // version of this node's prefixes that it knows
-	missedPrefixes bool     // it did not know them while clients relied on that
-	up             bool     // there was a stream to it at the last Tick
-	prefixes       []string // that its clients follow
+	pending        []byte   // encoded records waiting to be sent
+	lost           bool     // records may have been lost, so the peer's clients must invalidate all keys
+	needsResponse  bool     // pending has a record that needs a response, so it cannot be piggybacked
+	sending        bool     // a message is in flight or about to be sent
+	ackedVersion   uint64   // version of this node's prefixes that the peer has acknowledged
+	missedPrefixes bool     // the peer lacked prefixes that clients were already relying on
+	up             bool     // the peer was reachable at the last Tick
+	prefixes       []string // the prefixes that the peer's clients track
 }
 
-// Follow makes the tracker follow a newer directory. Calls must not overlap.
+// ApplyTopology updates the tracker's set of peers. Calls must not be concurrent.
 func (t *Tracker) ApplyTopology(d *topology.Topology) {
 	removed := false
 	t.mu.Lock()
@@ -52,13 +53,14 @@ func (t *Tracker) ApplyTopology(d *topology.Topology) {
 	}
 }
 
-// Tick looks for nodes that cannot be reached any more, and tells the others again what they have not taken.
+// Tick detects peers that have become unreachable, and resends unacknowledged state to the others.
 func (t *Tracker) Tick() {
 	for _, n := range t.peerList() {
-		up, version := n.reachable(t.server.PeerNet), t.prefixVersion() // t.mu is never taken while n.mu is held
+		// Lock order: never acquire t.mu while holding n.mu.
+		up, version := n.reachable(t.server.PeerNet), t.prefixVersion()
 		n.mu.Lock()
 		disconnected := n.up && !up
-		if n.up = up; disconnected { // it may have forgotten what it knew of this node
+		if n.up = up; disconnected { // the peer may have dropped its state for this node
 			n.ackedVersion, n.missedPrefixes = 0, version > 0
 		}
 		due := up && !n.sending && (n.lost || len(n.pending) > 0 || n.ackedVersion != version)
@@ -76,25 +78,25 @@ func (n *peerState) reachable(peers *peer.Network) bool {
 	return peers.Reachable(n.number) && !peers.Suspected(n.number)
 }
 
-// start begins to tell a node what it does not know, unless that is under way.
+// startSending starts sending pending state to the peer, unless a send is already in progress.
 func (n *peerState) startSending(t *Tracker) {
 	n.mu.Lock()
 	running := n.sending
 	n.sending = true
 	n.mu.Unlock()
 	if !running {
-		go n.sendPending(t) // the caller may own a shard
+		go n.sendPending(t) // the caller may hold a shard's mailbox lock
 	}
 }
 
-// spread tells all nodes this one's prefixes.
+// syncPeers sends this node's prefixes to all peers.
 func (t *Tracker) syncPeers() {
 	for _, n := range t.peerList() {
 		n.startSending(t)
 	}
 }
 
-// add adds records to what a node is to be told.
+// enqueue appends records to the peer's queue.
 func (n *peerState) enqueue(t *Tracker, record func([]byte) []byte) {
 	n.mu.Lock()
 	before := len(n.pending)
@@ -109,7 +111,7 @@ func (n *peerState) enqueue(t *Tracker, record func([]byte) []byte) {
 	}
 }
 
-// push tells a node what it does not know yet.
+// sendPending sends the queued records and any changed prefixes to the peer, and repeats until nothing is left.
 func (n *peerState) sendPending(t *Tracker) {
 	prefixes, version := t.prefixSnapshot()
 	current := t.isCurrent(n)
@@ -136,7 +138,7 @@ func (n *peerState) sendPending(t *Tracker) {
 		if n.missedPrefixes = n.missedPrefixes && !missed; ok {
 			n.ackedVersion = version
 		} else {
-			n.lost, n.sending = true, false // Tick begins anew
+			n.lost, n.sending = true, false // Tick retries
 		}
 		n.mu.Unlock()
 		if !ok {
@@ -153,7 +155,7 @@ func (n *peerState) sendPending(t *Tracker) {
 	})
 }
 
-// appendChanges appends the changes that concern clients of a node.
+// appendChanges appends records for the changes that affect the peer's clients.
 func (n *peerState) appendChanges(b []byte, changes []engine.Invalidation) []byte {
 	for i := range changes {
 		c := &changes[i]
@@ -185,14 +187,16 @@ func (n *peerState) hasPrefixes() bool {
 	return len(n.prefixes) > 0
 }
 
-// skip notes that clients rely on this node's prefixes of a version, whether the other one knows them or not.
+// markSkipped records that clients now rely on this version of the node's prefixes, whether or not the peer has
+// acknowledged it.
 func (n *peerState) markSkipped(version uint64) {
 	n.mu.Lock()
 	n.missedPrefixes = n.missedPrefixes || n.ackedVersion < version
 	n.mu.Unlock()
 }
 
-// knows returns the version of this node's prefixes that another one knows; if that cannot be reached nobody waits for it.
+// knownVersion returns the version of this node's prefixes that the peer has acknowledged. For an unreachable peer it
+// returns the maximum value, so that no client waits for it.
 func (n *peerState) knownVersion(peers *peer.Network) uint64 {
 	if !n.reachable(peers) {
 		return math.MaxUint64
@@ -202,7 +206,7 @@ func (n *peerState) knownVersion(peers *peer.Network) uint64 {
 	return n.ackedVersion
 }
 
-// tell tells this node's clients what has changed at another node.
+// deliver sends the invalidations in a peer's message to this node's clients.
 func (m *message) deliver(t *Tracker) {
 	if m.invalidateAll {
 		t.invalidateAllLocal(false)
@@ -210,20 +214,20 @@ func (m *message) deliver(t *Tracker) {
 	t.deliverLocal(m.changes, m.broadcast)
 }
 
-// receive takes what another node tells.
+// receive handles a tracking message from a peer.
 func (t *Tracker) receive(from topology.MemberNumber, content []byte, respond func([]byte)) error {
 	var in message
 	if err := in.parse(content); err != nil {
 		return errMalformed
 	}
-	if respond == nil { // a rider
+	if respond == nil { // a piggybacked message
 		in.deliver(t)
 		return nil
 	}
 	t.mu.RLock()
 	n := t.peers[from]
 	t.mu.RUnlock()
-	if n == nil { // it is newer than the directory that was followed last
+	if n == nil { // the sender is not in the last applied topology yet
 		respond([]byte{statusRetry})
 		return nil
 	}

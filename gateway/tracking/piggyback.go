@@ -5,7 +5,8 @@ import (
 	"github.com/troupedb/troupe/gateway/peer"
 )
 
-// Riders lets what another node is to be told ride with the replies to it. It implements peer.Riders.
+// Piggybacker attaches the pending records for a peer to the replies that are sent to it. It implements
+// peer.Piggybacker.
 type Piggybacker struct{ Tracker *Tracker }
 
 func (r Piggybacker) peer(number topology.MemberNumber) *peerState {
@@ -14,7 +15,7 @@ func (r Piggybacker) peer(number topology.MemberNumber) *peerState {
 	return r.Tracker.peers[number]
 }
 
-// Board implements peer.Riders.
+// Begin implements peer.Piggybacker.
 func (r Piggybacker) Begin(to topology.MemberNumber) bool {
 	if r.Tracker.Keys.Load() == 0 && !r.Tracker.Broadcast.Load() {
 		return false
@@ -23,7 +24,7 @@ func (r Piggybacker) Begin(to topology.MemberNumber) bool {
 	return true
 }
 
-// Take implements peer.Riders.
+// Next implements peer.Piggybacker.
 func (r Piggybacker) Next(to topology.MemberNumber) (topic peer.Topic, records []byte) {
 	if n := r.peer(to); n != nil {
 		n.mu.Lock()
@@ -35,7 +36,7 @@ func (r Piggybacker) Next(to topology.MemberNumber) (topic peer.Topic, records [
 	return topicTracking, records
 }
 
-// Alight implements peer.Riders: what has not ridden goes by itself.
+// End implements peer.Piggybacker. Records that were not piggybacked are sent in a separate message.
 func (r Piggybacker) End(to topology.MemberNumber) {
 	r.Tracker.serving[to].Add(-1)
 	if n := r.peer(to); n != nil {
@@ -48,7 +49,7 @@ func (r Piggybacker) End(to topology.MemberNumber) {
 	}
 }
 
-// Dropped implements peer.Riders.
+// OutboundLost implements peer.Piggybacker.
 func (r Piggybacker) OutboundLost(to topology.MemberNumber) {
 	if n := r.peer(to); n != nil {
 		n.mu.Lock()
@@ -58,5 +59,5 @@ func (r Piggybacker) OutboundLost(to topology.MemberNumber) {
 	}
 }
 
-// Missed implements peer.Riders.
+// InboundLost implements peer.Piggybacker.
 func (r Piggybacker) InboundLost(topology.MemberNumber) { r.Tracker.invalidateAllLocal(false) }

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Tracker is the node's part of client-side caching.
+// Tracker holds a node's client-side caching state. It is safe for concurrent use.
 type Tracker struct {
 	engine.Tracking
 	server *session.Server
@@ -21,18 +21,19 @@ type Tracker struct {
 	mu               sync.RWMutex
 	clients          map[*session.Session]*session.Tracking
 	byID             map[uint64]*session.Session
-	broadcastClients []*session.Session                   // those that are told of all keys with a prefix
-	peers            map[topology.MemberNumber]*peerState // the others
-	version          uint64                               // grows with the prefixes of wide
+	broadcastClients []*session.Session // sessions in BCAST mode
+	peers            map[topology.MemberNumber]*peerState
+	version          uint64 // incremented whenever the prefixes of broadcastClients may have changed
 	waits            []*prefixWait
 
 	batches
 
-	// boarded counts the streams of each node that are served just now: what that is to be told waits for their replies.
+	// serving counts, for each peer, the connections whose requests are currently being served. While it is non-zero,
+	// records for that peer wait to be piggybacked on the replies.
 	serving [topology.MaxMembers + 1]atomic.Int32
 }
 
-// New returns a tracker without clients. Attach joins it to its node.
+// New returns a tracker without clients. Use Attach to connect it to its node.
 func New() *Tracker {
 	t := &Tracker{
 		clients: map[*session.Session]*session.Tracking{}, byID: map[uint64]*session.Session{},
@@ -42,21 +43,21 @@ func New() *Tracker {
 	return t
 }
 
-// Attach joins the tracker to its node, once, before there are clients.
+// Attach connects the tracker to its node. Call it once, before any client connects.
 func (t *Tracker) Attach(srv *session.Server) {
 	t.server, srv.Tracker = srv, t
 	srv.Env.InvalidateAll = t.InvalidateAll
 	srv.PeerNet.Listen(topicTracking, t.receive)
 }
 
-// Counts implements session.Copies.
+// Counts implements session.Tracker.
 func (t *Tracker) Counts() (clients, prefixes int) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return len(t.clients), len(t.prefixes())
 }
 
-// prefixes returns those that clients of this node follow. The caller holds the lock.
+// prefixes returns the sorted prefixes that this node's clients track. The caller must hold t.mu.
 func (t *Tracker) prefixes() []string {
 	all := map[string]struct{}{}
 	for _, s := range t.broadcastClients {
@@ -67,7 +68,7 @@ func (t *Tracker) prefixes() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// follow gives a session a mode, nil: none. It is called on the session's loop.
+// setMode sets a session's tracking options, or turns tracking off if mode is nil. It runs on the session's event loop.
 func (t *Tracker) setMode(s *session.Session, mode *session.Tracking) {
 	s.Tracking = mode
 	t.mu.Lock()
@@ -91,7 +92,7 @@ func (t *Tracker) setMode(s *session.Session, mode *session.Tracking) {
 	}
 }
 
-// Leave implements session.Copies.
+// RemoveSession implements session.Tracker.
 func (t *Tracker) RemoveSession(s *session.Session) {
 	broadcast := s.Tracking.Broadcast
 	if t.setMode(s, nil); broadcast {
@@ -100,7 +101,7 @@ func (t *Tracker) RemoveSession(s *session.Session) {
 	}
 }
 
-// ForgetAll makes all clients of all nodes forget all copies.
+// InvalidateAll invalidates all keys for all tracking clients in the cluster.
 func (t *Tracker) InvalidateAll() {
 	t.invalidateAllLocal(false)
 	for _, n := range t.peerList() {
@@ -108,35 +109,36 @@ func (t *Tracker) InvalidateAll() {
 	}
 }
 
-// others returns the other nodes.
+// peerList returns a snapshot of the peers.
 func (t *Tracker) peerList() []*peerState {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return slices.Collect(maps.Values(t.peers))
 }
 
-// has tells whether a node is still the one that it was.
+// isCurrent reports whether n is still the state for its peer, and has not been removed or replaced.
 func (t *Tracker) isCurrent(n *peerState) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.peers[n.number] == n
 }
 
-// prefixesNow returns what clients of this node follow, and the version of that.
+// prefixSnapshot returns the prefixes that this node's clients track, and their version.
 func (t *Tracker) prefixSnapshot() (list []string, version uint64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.prefixes(), t.version
 }
 
-// known returns the version of the prefixes.
+// prefixVersion returns the current version of the prefixes.
 func (t *Tracker) prefixVersion() uint64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.version
 }
 
-// forgetHere makes this node's clients forget all copies, or only those that follow prefixes.
+// invalidateAllLocal invalidates all keys for this node's tracking clients, or only for those in BCAST mode if
+// broadcastOnly is true.
 func (t *Tracker) invalidateAllLocal(broadcastOnly bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -147,7 +149,8 @@ func (t *Tracker) invalidateAllLocal(broadcastOnly bool) {
 	}
 }
 
-// send tells a client, or the one that it has named, to forget copies; nil: all. The caller holds the lock.
+// invalidate sends an invalidation to a client or to its redirect target. If keys is nil, it invalidates all keys. The
+// caller must hold t.mu.
 func (t *Tracker) invalidate(s *session.Session, mode *session.Tracking, keys []string) {
 	if mode.Redirect == 0 {
 		s.Invalidate(session.Invalidation{Keys: keys})
@@ -169,7 +172,8 @@ func (t *Tracker) invalidate(s *session.Session, mode *session.Tracking, keys []
 	}
 }
 
-// redirected tells clients of this node what others have redirected to them, and returns an answer with those that are gone.
+// deliverRedirected delivers invalidations that other nodes have redirected to this node's clients. It returns a
+// response that lists the targets that have disconnected.
 func (t *Tracker) deliverRedirected(list []redirectedKeys) []byte {
 	response := []byte{statusAccepted}
 	for _, r := range list {
@@ -182,7 +186,7 @@ func (t *Tracker) deliverRedirected(list []redirectedKeys) []byte {
 	return response
 }
 
-// breakRedirect tells the clients that have named another one that it is gone.
+// breakRedirect notifies the clients that redirect to the given client that it has disconnected.
 func (t *Tracker) breakRedirect(to uint64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -193,13 +197,13 @@ func (t *Tracker) breakRedirect(to uint64) {
 	}
 }
 
-// broken tells a client that the one that it has named is gone.
+// notifyRedirectBroken notifies a client that its redirect target has disconnected.
 func notifyRedirectBroken(s *session.Session, mode *session.Tracking) {
 	mode.Broken.Store(true)
 	s.Invalidate(session.Invalidation{BrokenRedirect: mode.Redirect})
 }
 
-// tell implements engine.Tracking.
+// onChanges receives the changes that shards report through engine.Tracking.
 func (t *Tracker) onChanges(changes []engine.Invalidation) {
 	t.deliverLocal(changes, changes)
 	for _, n := range t.peerList() {
@@ -207,8 +211,8 @@ func (t *Tracker) onChanges(changes []engine.Invalidation) {
 	}
 }
 
-// here tells clients of this node of changes of keys that they have read, or whose prefix they follow.
-// Changes of the keys of its sagas wait for these to end.
+// deliverLocal sends invalidations to this node's clients that have read the changed keys or track their prefixes.
+// Changes to keys that are in a saga's batch are delayed until the batch ends.
 func (t *Tracker) deliverLocal(changes, broadcast []engine.Invalidation) {
 	t.notifyClients(t.batches.absorb(changes, false), t.batches.absorb(broadcast, true))
 }
@@ -228,7 +232,7 @@ func (t *Tracker) notifyClients(changes, broadcast []engine.Invalidation) {
 	t.broadcast(broadcast)
 }
 
-// broadcast tells the clients that follow prefixes, each in one message for each of its prefixes.
+// broadcast notifies the BCAST clients, with one message per client and matching prefix.
 func (t *Tracker) broadcast(changes []engine.Invalidation) {
 	for _, s := range t.broadcastClients {
 		mode := t.clients[s]
@@ -250,12 +254,14 @@ func (t *Tracker) broadcast(changes []engine.Invalidation) {
 	}
 }
 
-// hasPrefix does not copy the key, which may be long and is compared with every prefix.
+// hasPrefix reports whether key starts with prefix. It does not copy the key, which may be long and is compared with
+// every prefix.
 func hasPrefix(key []byte, prefix string) bool {
 	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
 }
 
-// refollow makes the shards tell of all changes, if anybody wants to know of them, and calls then when all do.
+// updateTrackAll makes the shards report every change if any node has a BCAST client, and only tracked keys otherwise.
+// It calls then once all shards have switched.
 func (t *Tracker) updateTrackAll(then func()) {
 	t.mu.RLock()
 	all := len(t.broadcastClients) > 0
@@ -275,7 +281,7 @@ func (t *Tracker) updateTrackAll(then func()) {
 	})
 }
 
-// countdown calls a function when so many things are done.
+// countdown calls a function after a given number of events.
 type countdown struct {
 	mu        sync.Mutex
 	remaining int
@@ -298,18 +304,18 @@ func (c *countdown) done() {
 	}
 }
 
-// wait is a client that waits until all peers know its prefixes.
+// prefixWait represents a client that is waiting for all peers to learn of its prefixes.
 type prefixWait struct {
 	version uint64
 	done    func()
 	timer   *time.Timer
 }
 
-// patience is how long a client waits for peers that do not answer. They are told once they do, and the client then has
-// to forget all copies.
+// prefixSyncTimeout is how long a client waits for unresponsive peers. Such a peer receives the prefixes once it
+// responds, and the client must then invalidate all keys.
 const prefixSyncTimeout = 2 * time.Second
 
-// await calls done, on any goroutine, when all peers that answer know the prefixes as they are now.
+// awaitPeers calls done, on any goroutine, once all responsive peers know the current prefixes.
 func (t *Tracker) awaitPeers(done func()) {
 	t.mu.Lock()
 	w := &prefixWait{version: t.version, done: done}
@@ -320,7 +326,7 @@ func (t *Tracker) awaitPeers(done func()) {
 	t.completeWaits(nil)
 }
 
-// settle ends the waits that are over, and that of late.
+// completeWaits completes the waits whose version all peers have acknowledged, as well as expired, which may be nil.
 func (t *Tracker) completeWaits(expired *prefixWait) {
 	t.mu.Lock()
 	floor := t.version

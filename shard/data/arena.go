@@ -5,87 +5,85 @@ import (
 	"unsafe"
 )
 
-// Ref names a record of an Arena; 0 names none.
+// Ref identifies a record in an Arena. The zero Ref means no record.
 type Ref uint32
 
 const (
-	// unit is the grain of the arena: refs count in units, so that 31 bits
-	// reach 16 GiB a shard.
+	// unit is the allocation granularity in bytes. Refs count in units, so 31 bits can address 16 GiB per shard.
 	unit = 8
-	// pageBytes is what a size class takes at most at once: large enough that page
-	// bookkeeping is rare. A class that has little takes a part of a page.
+	// pageBytes is the largest amount of memory that a size class acquires at once. It is large enough to make page
+	// bookkeeping rare. A class with few records uses subpages instead.
 	pageBytes = 64 << 10
 	pageUnits = pageBytes / unit
 	pageShift = 13 // log2(pageUnits)
-	// maxBlock is the largest record that lives in a page, which must hold several of its
-	// class. Larger ones are largeRecords.
+	// maxBlock is the size of the largest record that is stored in a page, because a page must hold several blocks of
+	// its class. Anything larger is a largeRecord.
 	maxBlock = 4096
-	// maxPages bounds an arena to what a Ref can name.
+	// maxPages limits an arena to the range that a Ref can address.
 	maxPages = int(largeBit) / pageUnits
-	// largeBit marks a Ref of a largeRecord.
+	// largeBit is set in the Ref of a largeRecord.
 	largeBit Ref = 1 << 31
 	noBlock      = 0xFFFF
 	noPage       = -1
 )
 
-// page is the bookkeeping of one page, or part of a page. Free blocks are chained
-// through their first two bytes by unit offset.
+// page is the metadata of one page or subpage. Free blocks form a linked list, in which the first two bytes of each
+// block hold the offset of the next, in units.
 type page struct {
-	class      int8 // -1: empty, in no class
+	class      int8 // -1 if the page is empty and belongs to no class
 	size       uint8
 	live       uint16
-	bump       uint16 // first unit never used
+	bump       uint16 // first unit that has never been allocated
 	free       uint16 // first free block, or noBlock
-	next, prev int32  // list of pages of the class that have room
+	next, prev int32  // links in the class's list of pages with free blocks
 }
 
-// full tells whether the page has no room for another block of so many units.
+// full reports whether the page has no space for another block of the given number of units.
 func (p *page) full(units uint16) bool {
 	return p.free == noBlock && int(p.bump)+int(units) > minSubpageBytes/unit<<(p.size&sizeMask)
 }
 
 func (p *page) bytes() int64 { return sizeBytes(p.size) }
 
-// Arena allocates the records of one shard.
+// Arena allocates the records of one shard. It is not safe for concurrent use.
 type Arena struct {
-	// Keeps makes each size class keep its last page, for an arena that is filled and
-	// emptied again and again: a page may cost a page fault, and the other way another.
+	// RetainPages makes each size class keep its last page when that becomes empty. It suits an arena that is
+	// repeatedly filled and emptied, because acquiring a page and releasing it can each cost a page fault.
 	RetainPages bool
 
-	arenaCounters                   // first, with the other fields that PrefetchArena fetches
-	base           []unsafe.Pointer // of each page; nil: not held
+	arenaCounters                   // first, next to the other fields that PrefetchMetadata fetches
+	base           []unsafe.Pointer // base address of each page; nil if the page is not held
 	pages          []page
 	partial        [numClasses]int32
-	classPageUnits [numClasses]uint32 // units in the pages of each class
-	spare          []int32            // numbers of pages that are not held
-	// empty is a page that is held but in no class, or noPage. A collection that grows
-	// goes through many classes: each takes a page which the one before has left.
+	classPageUnits [numClasses]uint32 // total size of each class's pages, in units
+	spare          []int32            // unused page numbers
+	// empty is a page that is held but belongs to no class, or noPage. A growing collection passes through many size
+	// classes, and each class can reuse the page that the previous one vacated.
 	empty     int32
 	resources *arenaResources
 	cleanup   runtime.Cleanup
 
 	large     []largeRecord
 	largeFree []uint32
-	// largeIndexBytes is what the two slices above have been charged with.
+	// largeIndexBytes is the number of bytes currently charged for large and largeFree.
 	largeIndexBytes int64
 }
 
-// sums are what an arena holds.
+// arenaCounters holds an arena's memory counters and other frequently read fields.
 type arenaCounters struct {
 	used      int64 // bytes in live blocks, and in large records
 	resident  int64 // bytes in pages
 	largeUsed int64
-	next      Ref   // the block behind the newest one, where the next may come: a hint for prefetching
+	next      Ref   // prefetch hint: the block after the most recently allocated one
 	heap      int64 // see AddHeapBytes
 	maxPages  int   // see SetMaxPages
 }
 
-// TableBytes is the typical share of one record in its table: a place of 5 bytes, in a table that is two thirds full. It
-// is used for estimates such as MEMORY USAGE. The accounting for maxmemory counts the tables themselves.
+// TableBytes is the typical table overhead per record: a 5-byte slot in a table that is two thirds full. It is used for
+// estimates such as MEMORY USAGE. The accounting for maxmemory measures the tables themselves.
 const TableBytes = 8
 
-// NewArena returns an empty arena. Its memory goes back to the pool at Close, or
-// when the arena is garbage.
+// NewArena returns an empty arena. Its memory is returned to the pool on Close, or when the arena is garbage collected.
 func NewArena() *Arena {
 	a := &Arena{large: make([]largeRecord, 1), resources: &arenaResources{}, empty: noPage}
 	a.maxPages = maxPages
@@ -96,25 +94,24 @@ func NewArena() *Arena {
 	return a
 }
 
-// Close gives all memory back. No Ref is valid afterwards.
+// Close releases all of the arena's memory and invalidates every Ref.
 func (a *Arena) Close() {
 	a.cleanup.Stop()
 	a.resources.release()
 	*a = *NewArena()
 }
 
-// Used returns the bytes in live records, rounded up to their blocks.
+// Used returns the size in bytes of all live records, rounded up to their block sizes.
 func (a *Arena) Used() int64 { return a.used }
 
-// Resident returns the bytes held from the operating system for live records:
-// Used and what fragmentation costs.
+// Resident returns the bytes of memory held for live records, which is Used plus fragmentation.
 func (a *Arena) Resident() int64 { return a.resident + a.largeUsed }
 
 func (a *Arena) ptr(r Ref) unsafe.Pointer {
 	return unsafe.Add(a.base[r>>pageShift], uintptr(r&(pageUnits-1))*unit)
 }
 
-// alloc returns a block of at least n bytes, n ≤ maxBlock. Its content is undefined.
+// alloc returns an uninitialized block of at least n bytes. n must not exceed maxBlock.
 func (a *Arena) alloc(n int) Ref {
 	class := classOf[(n+unit-1)/unit]
 	i := a.partial[class]
@@ -140,7 +137,7 @@ func (a *Arena) alloc(n int) Ref {
 	return Ref(i)<<pageShift | Ref(at)
 }
 
-// release gives back the block at r.
+// release frees the block at r.
 func (a *Arena) release(r Ref) {
 	i := int32(r >> pageShift)
 	at := uint16(r & (pageUnits - 1))
@@ -183,7 +180,7 @@ func (a *Arena) unlink(i int32, class uint8) {
 	}
 }
 
-// takePage gets an empty page and gives it to class.
+// addPage assigns an empty page to class and returns its number.
 func (a *Arena) addPage(class int8) int32 {
 	size := uint8(fullSize)
 	if !a.RetainPages {
@@ -203,8 +200,8 @@ func (a *Arena) addPage(class int8) int32 {
 	return i
 }
 
-// nextSize is how large the next page of a class is to be that has so many units: a part of
-// them, so that what its records do not fill is never much beside them.
+// nextPageSize returns the size of the next page for a class whose pages total the given number of units. The page is a
+// fraction of that total, which keeps unused space small relative to the data.
 func nextPageSize(class int8, units uint32) uint8 {
 	size := minPageSize[class]
 	for size < fullSize && uint32(sizeBytes(size+1)/unit) <= units/pageGrowthDivisor {
@@ -213,13 +210,13 @@ func nextPageSize(class int8, units uint32) uint8 {
 	return size
 }
 
-// hold takes a page from the pool.
+// acquirePage gets a page of the given size from the pool and returns its number.
 func (a *Arena) acquirePage(size uint8) int32 {
 	if len(a.spare) == 0 {
 		if len(a.pages) >= a.maxPages {
 			panic("data: arena is full: a shard holds at most 16 GiB of records")
 		}
-		if len(a.pages) == 0 { // no page is number 0, so no record has Ref 0
+		if len(a.pages) == 0 { // page 0 is reserved, so that no record has Ref 0
 			a.pages, a.base = append(a.pages, page{class: -1}), append(a.base, nil)
 		}
 		a.spare = append(a.spare, int32(len(a.pages)))
@@ -234,8 +231,8 @@ func (a *Arena) acquirePage(size uint8) int32 {
 	return i
 }
 
-// retire takes a page without records out of its class. One of them is kept for the
-// next class that needs a page, until Trim or the end of the last record.
+// retire removes an empty page from its class. One such page is kept for the next class that needs a page, until Trim
+// is called or the last record is freed.
 func (a *Arena) retire(i int32) {
 	a.pages[i].class = -1
 	if a.empty == noPage && a.resident > a.pages[i].bytes() && !a.RetainPages {
@@ -248,8 +245,8 @@ func (a *Arena) retire(i int32) {
 	}
 }
 
-// Trim frees what the arena only keeps for reuse: an empty page, and the slots for large records if it has no such
-// records. It is to be called now and then.
+// Trim frees the memory that the arena keeps only for reuse: the empty page, and the slots for large records if none is
+// in use. Call it periodically.
 func (a *Arena) Trim() {
 	if len(a.largeFree) > 0 && len(a.largeFree) == len(a.large)-1 {
 		a.releaseLargeIndex()

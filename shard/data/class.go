@@ -1,8 +1,7 @@
 package data
 
-// Size classes: every 8 bytes up to 256, every 32 up to 1024, then about an
-// eighth apart, so that rounding up wastes at most 12.5 % of a large record
-// and 7 bytes of a small one.
+// Size classes are 8 bytes apart up to 256 bytes, 32 bytes apart up to 1024, and about an eighth apart above that.
+// Rounding up therefore wastes at most 7 bytes of a small record and roughly an eighth of a large one.
 const (
 	numClasses = 31 + 24 + 11
 	fineStep   = 8
@@ -11,8 +10,8 @@ const (
 	midEnd     = 1024
 )
 
-// leastSize is that of the smallest pages that a class takes: at most a quarter of them is too
-// little for another block.
+// minPageSize is the smallest page size for each class, chosen so that at most a quarter of a page is left over after
+// its last block.
 var minPageSize = minPageSizes()
 
 func minPageSizes() (sizes [numClasses]uint8) {
@@ -26,8 +25,8 @@ func minPageSizes() (sizes [numClasses]uint8) {
 	return sizes
 }
 
-// classUnits is the block size of each class, classOf the class that fits a
-// number of units best. Both are computed once, before any arena exists.
+// classUnits is the block size of each class in units, and classOf maps a number of units to the smallest class that
+// fits. Both are computed once, before any arena exists.
 var classUnits, classOf = sizeClasses()
 
 func sizeClasses() (units [numClasses]uint16, of [maxBlock/unit + 1]uint8) {
@@ -40,7 +39,7 @@ func sizeClasses() (units [numClasses]uint16, of [maxBlock/unit + 1]uint8) {
 	}
 	sizes = append(sizes, 1152, 1280, 1408, 1536, 1792, 2048, 2304, 2560, 3072, 3584, maxBlock)
 	if len(sizes) != numClasses {
-		panic("data: numClasses is not the number of size classes")
+		panic("data: numClasses does not match the number of size classes")
 	}
 	class := 0
 	for u := range of {

@@ -1,12 +1,13 @@
-// Package data holds the memory of a shard: Arena, an allocator whose blocks
-// the garbage collector neither scans nor moves; records, each a key and a
-// small value in one block behind a 32-bit Ref; and Table, a hash table of Refs
-// that grows a small segment at a time, so that no insert ever pauses, and that
-// SCAN can walk in hash order while it grows and shrinks.
+// Package data manages the memory of a shard.
 //
-// The keyspace, and the larger hashes, sets and sorted sets, are Tables over
-// the Arena of their shard. Neither type is safe for concurrent use: the shard's
-// lease is what guards them. Nothing here knows of time, Redis types or replies.
-// The packages below this one are the other structures: listpack, intset,
-// quicklist, ranktree, and the small tools num, glob and rng.
+//   - An Arena allocates blocks that the garbage collector neither scans nor moves.
+//   - A record stores a key and a small value in one block, and is identified by a 32-bit Ref.
+//   - An Extent is separately mapped memory for one large value.
+//   - A Table is a hash table of Refs. It grows one small segment at a time, so an insert never causes a long pause,
+//     and SCAN can iterate over it in hash order while it grows and shrinks.
+//
+// The keyspace and all large hashes, sets and sorted sets are Tables over their shard's Arena. Neither type is safe for
+// concurrent use; both are protected by the shard's mailbox lock. This package knows nothing about time, Redis types or
+// replies. Its subpackages provide the other data structures (listpack, intset, quicklist, ranktree, hll, geohash) and
+// small utilities (num, glob, rng, bulk).
 package data

@@ -8,31 +8,30 @@ import (
 )
 
 const (
-	// LeastExtent is the size in bytes from which on a value has an extent of its own.
+	// MinExtentSize is the size in bytes of the smallest value that is stored in its own extent.
 	MinExtentSize = 32 << 10
-	// extentPage is the grain in which the operating system gives memory.
+	// extentPage is the granularity at which the operating system provides memory.
 	extentPage = 4 << 10
-	// extentSteps is how many sizes there are from one power of two to the next.
+	// extentSteps is the number of extent size classes between consecutive powers of two.
 	extentSteps = 8
-	// extentRegion is what is mapped at once for extents, which take memory only as they
-	// are written to.
+	// extentRegion is the number of bytes mapped at a time for extents. They use physical memory only once they are
+	// written to.
 	extentRegion = 64 << 20
-	// maxIdleExtents is how many bytes of memory extents that nobody uses may keep.
+	// maxIdleExtents is the number of bytes of physical memory that unused extents may retain.
 	maxIdleExtents = 64 << 20
 )
 
-// Extent is mapped memory outside of Go's heap for one large value. It can be handed on, so
-// that a value which was read from a socket stays where it was read to. Several may hold it;
-// its memory is given back once the last has released it.
+// Extent is mapped memory outside the Go heap that holds one large value. Ownership can be transferred, so a value read
+// from a socket can be stored without copying. An Extent is reference counted, and its memory returns to the pool when
+// the last reference is released.
 type Extent struct {
 	buf          []byte
 	refs         atomic.Int32
-	offers       []*byte  // where the values begin that are offered in it
-	inlineOffers [1]*byte // mostly the room of offers
+	offers       []*byte  // start addresses of the values offered from this extent
+	inlineOffers [1]*byte // backing array for offers in the common case of one offer
 }
 
-// NewExtent returns an extent with room for n bytes, whose content is undefined. The caller
-// holds it.
+// NewExtent returns an uninitialized extent of at least n bytes. The caller holds the only reference.
 func NewExtent(n int) *Extent {
 	e := &Extent{buf: extents.get(max(n, MinExtentSize))}
 	e.offers = e.inlineOffers[:0]
@@ -40,10 +39,10 @@ func NewExtent(n int) *Extent {
 	return e
 }
 
-// Room returns the extent's memory.
+// Bytes returns the extent's memory.
 func (e *Extent) Bytes() []byte { return e.buf }
 
-// Release ends the caller's hold.
+// Release drops the caller's reference.
 func (e *Extent) Release() {
 	if e.refs.Add(-1) == 0 {
 		extents.put(e.buf)
@@ -51,9 +50,9 @@ func (e *Extent) Release() {
 	}
 }
 
-// Offer offers a part of the extent's memory to a shard that is to keep just these bytes: it
-// takes them over, instead of copying them. Nobody writes to them from then on as long as the
-// caller holds the extent. It returns the part. The offer ends with Withdraw.
+// Offer registers part, a subslice of the extent's memory, so that a shard storing exactly these bytes can adopt them
+// instead of copying them. The bytes are not modified from then on while the caller holds its reference. Offer returns
+// part. Call Withdraw to end the offer.
 func (e *Extent) Offer(part []byte) []byte {
 	if len(part) < MinExtentSize {
 		return part
@@ -66,7 +65,7 @@ func (e *Extent) Offer(part []byte) []byte {
 	return part
 }
 
-// Withdraw ends what was offered, and the caller's hold.
+// Withdraw cancels all offers and drops the caller's reference.
 func (e *Extent) Withdraw() {
 	extents.mu.Lock()
 	for _, at := range e.offers {
@@ -77,7 +76,7 @@ func (e *Extent) Withdraw() {
 	e.Release()
 }
 
-// Offered tells whether val is offered in an extent.
+// Offered reports whether val is currently offered by an extent.
 func Offered(val []byte) bool { return len(val) >= MinExtentSize && isOffered(val) }
 
 func isOffered(val []byte) bool {
@@ -86,7 +85,7 @@ func isOffered(val []byte) bool {
 	return extents.offers[unsafe.SliceData(val)] != nil
 }
 
-// offered returns the extent that val was offered in, held for the caller, or nil.
+// acquireOffered returns the extent that offers val, with a new reference for the caller, or nil if there is none.
 func acquireOffered(val []byte) *Extent {
 	extents.mu.Lock()
 	defer extents.mu.Unlock()
@@ -97,29 +96,29 @@ func acquireOffered(val []byte) *Extent {
 	return e
 }
 
-// extents is where the memory of all extents of the process comes from.
+// extents is the process-wide pool that provides the memory of all extents.
 var extents = extentPool{offers: map[*byte]*Extent{}}
 
-// extentPool keeps the room of extents by size. Room is never unmapped: what nobody uses
-// is discarded, or stays as it is for the next extent of its size, as new memory costs as
-// much again as reading a value into it.
+// extentPool caches extent buffers by size class. Buffers are never unmapped. An unused buffer either has its physical
+// memory discarded or is kept intact for the next extent of its size, because faulting in new memory costs as much as
+// reading a value into it.
 type extentPool struct {
 	mu     sync.Mutex
 	sizes  [64 * extentSteps]extentClass
-	unused []byte // mapped and never used
+	unused []byte // mapped but never handed out
 	idle   int    // bytes in all warm lists
 	inUse  int    // bytes in extents that are in use
 	offers map[*byte]*Extent
 }
 
-// extentSize is the room of one size that nobody uses.
+// extentClass holds the unused buffers of one size class.
 type extentClass struct {
-	warm    [][]byte // has memory; the last is taken first
-	cold    [][]byte // has none
-	minWarm int      // the fewest that were warm since the last tidy: that many are not needed
+	warm    [][]byte // backed by physical memory; reused last in, first out
+	cold    [][]byte // physical memory has been discarded
+	minWarm int      // low-water mark of len(warm) since the last reclaim; that many were not needed
 }
 
-// sizeOfExtent returns the number of the smallest size that holds n bytes, and its bytes.
+// extentClassOf returns the index and the size in bytes of the smallest class that holds n bytes.
 func extentClassOf(n int) (number, bytes int) {
 	pages := (n + extentPage - 1) / extentPage
 	shift := max(bits.Len(uint(pages-1))-bits.Len(extentSteps), 0)
@@ -145,7 +144,7 @@ func (p *extentPool) get(n int) []byte {
 		s.cold = s.cold[:k]
 		return buf
 	}
-	if len(p.unused) < n { // what is left has no memory yet, and costs none
+	if len(p.unused) < n { // dropping the remainder is free, because it was never touched
 		p.unused = mapMemory(max(extentRegion, n))
 		adviseSmall(p.unused)
 	}
@@ -169,7 +168,7 @@ func (p *extentPool) put(buf []byte) {
 	p.discardToCold(s, buf)
 }
 
-// cool discards room that is in no list.
+// discardToCold discards the physical memory of buf, which must not be in any list, and adds it to the cold list.
 func (p *extentPool) discardToCold(s *extentClass, buf []byte) {
 	discard(buf)
 	p.mu.Lock()
@@ -177,8 +176,8 @@ func (p *extentPool) discardToCold(s *extentClass, buf []byte) {
 	p.mu.Unlock()
 }
 
-// tidy discards what was not needed since the last time, half of it at once, so that memory
-// which is needed now and then stays for a while.
+// reclaim discards half of the warm buffers that were not needed since the previous call, so that memory which is
+// needed occasionally is released only gradually.
 func (p *extentPool) reclaim() {
 	for i := range p.sizes {
 		s := &p.sizes[i]

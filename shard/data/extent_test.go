@@ -11,16 +11,17 @@ func TestExtentSizeClasses(t *testing.T) {
 	for n := 1; n < 1<<30; n += 1 + n/97 {
 		number, bytes := extentClassOf(n)
 		if again, same := extentClassOf(bytes); bytes < n || n > MinExtentSize && bytes > n+n/7+extentPage || again != number || same != bytes {
-			t.Fatalf("%d bytes: size %d of %d bytes, which is size %d of %d", n, number, bytes, again, same)
+			t.Fatalf("%d bytes: class %d with %d bytes, which maps to class %d with %d bytes", n, number, bytes, again, same)
 		}
 		if number < last {
-			t.Fatalf("size %d after %d", number, last)
+			t.Fatalf("class %d follows class %d", number, last)
 		}
 		last = number
 	}
 }
 
-// Room is one extent's at a time, whatever is taken, given back and tidied.
+// TestExtentsDoNotOverlap verifies that memory belongs to at most one extent at a time, under a random sequence of get,
+// put and reclaim calls.
 func TestExtentsDoNotOverlap(t *testing.T) {
 	p := extentPool{}
 	r := rand.New(rand.NewPCG(1, 2))
@@ -41,14 +42,14 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 			i := r.IntN(len(held))
 			h := held[i]
 			if h.buf[0] != h.mark || h.buf[len(h.buf)-1] != h.mark {
-				t.Fatal("somebody else has written to the room")
+				t.Fatal("extent was overwritten")
 			}
 			held[i] = held[len(held)-1]
 			held = held[:len(held)-1]
 			p.put(h.buf)
 		}
 		if idle = max(idle, p.idle); p.idle > maxIdleExtents || p.idle < 0 {
-			t.Fatalf("%d bytes idle", p.idle)
+			t.Fatalf("idle byte count %d is out of range", p.idle)
 		}
 		if r.IntN(500) == 0 {
 			p.reclaim()
@@ -61,12 +62,12 @@ func TestExtentsDoNotOverlap(t *testing.T) {
 		p.reclaim()
 	}
 	if idle == 0 || p.idle != 0 {
-		t.Errorf("%d bytes idle at most, %d once nobody needs them", idle, p.idle)
+		t.Errorf("idle bytes peaked at %d and are %d after reclaim, want a positive peak and 0", idle, p.idle)
 	}
 }
 
-// A value that was offered is taken over, not copied, and not written to while the one who
-// offered it still reads it.
+// TestOfferedValue verifies that the arena adopts an offered value without copying it, and does not write to it while
+// the offering side may still read it.
 func TestOfferedValue(t *testing.T) {
 	a := NewArena()
 	defer a.Close()
@@ -79,7 +80,7 @@ func TestOfferedValue(t *testing.T) {
 	want := bytes.Clone(val)
 	for _, other := range [][]byte{val[1:], bytes.Clone(val), val[:MinExtentSize-1], nil} {
 		if Offered(other) {
-			t.Fatal("another value counts as the one offered")
+			t.Fatal("Offered is true for a value that was not offered")
 		}
 	}
 	r := a.SetVal(a.Alloc(0x25, []byte("key"), 3, 77), val)
@@ -92,19 +93,20 @@ func TestOfferedValue(t *testing.T) {
 	r = a.Resize(r, n)
 	clear(a.Val(r))
 	if !bytes.Equal(val, want) || a.Shared(r) {
-		t.Error("the offered value was written to")
+		t.Error("the offered value was modified")
 	}
 	e.Withdraw()
 	if Offered(val) {
-		t.Error("the value is offered still")
+		t.Error("the value is still offered after Withdraw")
 	}
 	a.Free(r)
 	if a.Used() != 0 {
-		t.Errorf("%d bytes used by nothing", a.Used())
+		t.Errorf("empty arena uses %d bytes", a.Used())
 	}
 }
 
-// Several values may be parts of one extent, in one arena or in several.
+// TestValuesShareAnExtent verifies that several values, in one arena or in several, can refer to parts of the same
+// extent.
 func TestValuesShareAnExtent(t *testing.T) {
 	e := NewExtent(4 * MinExtentSize)
 	buf := e.Bytes()
@@ -124,9 +126,9 @@ func TestValuesShareAnExtent(t *testing.T) {
 	clear(a.Val(r1))
 	a.Close()
 	if string(b.Val(r3)) != want || e.refs.Load() != 1 {
-		t.Errorf("%d hold the extent, not only the last value", e.refs.Load())
+		t.Errorf("extent has %d references, want 1 with its value intact", e.refs.Load())
 	}
 	if b.Close(); e.buf != nil {
-		t.Error("nobody holds the extent, and it has its memory")
+		t.Error("extent still holds memory after its last reference was released")
 	}
 }

@@ -2,8 +2,8 @@ package data
 
 import "golang.org/x/sys/unix"
 
-// adviseHuge asks for huge pages. Where there are none small ones serve, slower.
+// adviseHuge requests transparent huge pages. If they are unavailable, regular pages work but are slower.
 func adviseHuge(b []byte) { _ = unix.Madvise(b, unix.MADV_HUGEPAGE) }
 
-// adviseSmall asks for small pages, so that parts of b can be discarded for good.
+// adviseSmall disables huge pages for b, so that parts of it stay released after they are discarded.
 func adviseSmall(b []byte) { _ = unix.Madvise(b, unix.MADV_NOHUGEPAGE) }

@@ -6,20 +6,20 @@ import (
 	"unsafe"
 )
 
-// largeRecord is a record over maxBlock. Its value may have spare capacity behind it.
+// largeRecord is a record larger than maxBlock. Its value may have spare capacity.
 type largeRecord struct {
-	head     uint32 // tag and access clock, as in the first word of others
-	expiry   int64  // 0: none
+	head     uint32 // tag and access clock, laid out like the first word of a small record
+	expiry   int64  // 0 if the record does not expire
 	key, val []byte
-	extent   *Extent // has val; nil: it is a Go slice
+	extent   *Extent // the extent that backs val, or nil if val is on the Go heap
 }
 
 func (a *Arena) largeAt(r Ref) *largeRecord { return &a.large[r&^largeBit] }
 
-// extentOverhead is the heap memory that keeps track of one extent: the Extent and its entry in the arena's map.
+// extentOverhead is the heap memory used to track one extent: the Extent itself and its entry in the arena's map.
 const extentOverhead = int64(unsafe.Sizeof(Extent{})) + 32
 
-// bytes returns how much memory the record takes: an extent has it for what was written.
+// bytes returns the memory that the record uses. For an extent, only the pages that hold the value count.
 func (l *largeRecord) bytes() int64 {
 	if l.extent != nil {
 		return int64(cap(l.key)+(len(l.val)+extentPage-1)&^(extentPage-1)) + extentOverhead
@@ -27,14 +27,14 @@ func (l *largeRecord) bytes() int64 {
 	return int64(cap(l.key) + cap(l.val))
 }
 
-// count adds a record's memory, or with sign -1 takes it away.
+// account adds a record's memory to the arena's counters, or subtracts it if sign is -1.
 func (a *Arena) account(l *largeRecord, sign int64) {
 	n := sign * l.bytes()
 	a.used += n
 	a.largeUsed += n
 }
 
-// chargeLargeIndex brings the charge for the slices that hold the large records up to date.
+// chargeLargeIndex updates the memory charged for the slices that track large records.
 func (a *Arena) chargeLargeIndex() {
 	now := int64(cap(a.large)-1)*int64(unsafe.Sizeof(largeRecord{})) + int64(cap(a.largeFree))*4
 	a.heap += now - a.largeIndexBytes
@@ -56,7 +56,7 @@ func (a *Arena) allocLarge(tag byte, key []byte, vlen int, expiry int64) Ref {
 	return largeBit | Ref(len(a.large)-1)
 }
 
-// makeRoom gives a record memory for a value of vlen bytes that may grow to room.
+// allocValue allocates a record's value with length vlen and at least the given capacity.
 func (a *Arena) allocValue(l *largeRecord, vlen, capacity int) {
 	if l.extent = nil; capacity < MinExtentSize {
 		l.val = slices.Grow([]byte(nil), capacity)[:vlen] // Unlike make, Grow reveals the size of the allocated block.
@@ -81,8 +81,8 @@ func (a *Arena) freeLarge(r Ref) {
 	a.chargeLargeIndex()
 }
 
-// maxIdleLargeSlots is how many slots for large records an arena without such records keeps until the next Trim, so
-// that setting and deleting one value in turn does not allocate them each time.
+// maxIdleLargeSlots is the number of slots for large records that an arena keeps until the next Trim when none is in
+// use. This avoids reallocating them when one value is repeatedly set and deleted.
 const maxIdleLargeSlots = 16
 
 // releaseLargeIndex frees the slots for large records. None of them may be in use.
@@ -91,8 +91,8 @@ func (a *Arena) releaseLargeIndex() {
 	a.chargeLargeIndex()
 }
 
-// resizeLarge grows with a quarter of spare room, so that a value that grows by appends is
-// copied a bounded number of times. An extent that somebody else holds too is left to them.
+// resizeLarge implements Resize for a large record. It grows by an extra quarter, so that repeated appends take
+// amortized constant copying. If the extent is shared, the value is copied and the other holders keep the original.
 func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 	l := a.largeAt(r)
 	small := smallHeader + len(l.key) + vlen
@@ -119,14 +119,14 @@ func (a *Arena) resizeLarge(r Ref, vlen int) Ref {
 	return r
 }
 
-// Shared tells whether the record's value is also somebody else's, so that it must not be
-// written to before Resize.
+// Shared reports whether the record's value is in an extent with other references. A shared value must not be written
+// to until Resize has made a private copy.
 func (a *Arena) Shared(r Ref) bool {
 	return r&largeBit != 0 && a.largeAt(r).extent != nil && a.largeAt(r).extent.refs.Load() > 1
 }
 
-// HoldValue keeps a record's value in memory, as it is now, until the caller releases the extent. It
-// returns nil if the value is in none.
+// PinValue keeps the current contents of a record's value in memory until the caller releases the returned extent. It
+// returns nil if the value is not in an extent.
 func (a *Arena) PinValue(r Ref) *Extent {
 	if r&largeBit == 0 || a.largeAt(r).extent == nil {
 		return nil
@@ -136,8 +136,7 @@ func (a *Arena) PinValue(r Ref) *Extent {
 	return e
 }
 
-// AllocVal is Alloc with a value, which is taken over if it is offered in an extent, else
-// copied.
+// AllocVal is like Alloc but also sets the value. It adopts val if an extent offers it, and copies it otherwise.
 func (a *Arena) AllocVal(tag byte, key, val []byte, expiry int64) Ref {
 	if len(val) >= MinExtentSize {
 		if e := acquireOffered(val); e != nil {
@@ -149,7 +148,7 @@ func (a *Arena) AllocVal(tag byte, key, val []byte, expiry int64) Ref {
 	return r
 }
 
-// SetVal is Resize with a value, which is taken over or copied as by AllocVal.
+// SetVal is like Resize but also sets the value, which is adopted or copied as in AllocVal.
 func (a *Arena) SetVal(r Ref, val []byte) Ref {
 	if len(val) >= MinExtentSize {
 		if e := acquireOffered(val); e != nil {
@@ -167,8 +166,8 @@ func (a *Arena) SetVal(r Ref, val []byte) Ref {
 	return r
 }
 
-// takeOver makes val, which is in the extent, the value of a large record. The caller's hold
-// becomes the record's.
+// adoptExtent makes val, which lies in e, the value of a large record. The caller's reference to e passes to the
+// record.
 func (a *Arena) adoptExtent(r Ref, e *Extent, val []byte) Ref {
 	l := a.largeAt(r)
 	a.account(l, -1)

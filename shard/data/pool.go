@@ -7,41 +7,39 @@ import (
 )
 
 const (
-	// regionBytes is what is mapped from the operating system at once.
+	// regionBytes is the number of bytes mapped from the operating system at a time.
 	regionBytes = 8 << 20
-	// blockBytes is a huge page, which makes random access cheaper by most of its
-	// TLB misses.
+	// blockBytes is the size of a huge page. Huge pages speed up random access by avoiding most TLB misses.
 	blockBytes = 2 << 20
 	blockPages = blockBytes / pageBytes
-	// allFree is a block of which no page is lent.
+	// allFree is the free mask of a block with no page in use.
 	allFree = 1<<blockPages - 1
-	// maxIdleBlocks is how many blocks that nobody uses keep their memory for the
-	// next arena that needs some: 16 MiB.
+	// maxIdleBlocks is the number of unused blocks (16 MiB in total) that keep their physical memory for reuse.
 	maxIdleBlocks = 8
-	// sparseBelow is how many lent pages are too few for a huge page: its memory
-	// would be four times what is used. Such a block has small pages, and gives back
-	// those that are free, until denseFrom pages are lent again.
+	// sparseBelow is the number of pages in use below which a huge page is wasteful, because it takes over four times
+	// the memory in use. Such a block switches to regular pages and discards its free pages, until denseFrom pages are
+	// in use again.
 	sparseBelow = blockPages / 4
 	denseFrom   = blockPages / 2
 )
 
-// pool lends pages to all arenas of the process, so that many shards share huge
-// pages instead of each filling its own. It and parts are what is shared between shards.
+// pool provides pages to all arenas in the process, so that shards share huge pages instead of each filling its own.
+// Like subpages and extents, it is shared between shards.
 var pool = pagePool{byAddr: map[uintptr]*block{}}
 
-// block is a huge page's worth of pages.
+// block is one huge page, divided into arena pages.
 type block struct {
 	base      unsafe.Pointer
-	free      uint32 // a bit for each page that is not lent
-	listIndex int    // in its list
-	sparse    bool   // has small pages
-	idle      bool   // nothing is lent, but the memory is kept
+	free      uint32 // one bit per free page
+	listIndex int    // index in its byRank list
+	sparse    bool   // huge pages are disabled
+	idle      bool   // no page is in use, but the physical memory is retained
 }
 
 func (b *block) inUse() int { return blockPages - bits.OnesCount32(b.free) }
 
-// rank is the order in which blocks are taken from, the highest first: those of
-// which more is lent, then those that have memory; fullRank has nothing left.
+// rank returns the block's allocation priority, where higher goes first. Blocks with more pages in use rank highest,
+// followed by unused blocks that still have physical memory. A block at fullRank has no free page.
 func (b *block) rank() int {
 	switch n := b.inUse(); {
 	case n > 0:
@@ -58,17 +56,16 @@ func (b *block) bytes() []byte { return unsafe.Slice((*byte)(b.base), blockBytes
 
 func (b *block) page(i int) []byte { return b.bytes()[i*pageBytes : (i+1)*pageBytes] }
 
-// pagePool takes pages from the blocks that are fullest, so that the others get
-// empty: only the memory of a whole block goes back. (If small pieces of it did,
-// the system would soon fill them up again to make a huge page.)
+// pagePool allocates pages from the fullest blocks, so that the others can become empty. Memory is normally released a
+// whole block at a time, because the kernel would soon refill smaller holes to form a huge page again.
 type pagePool struct {
 	mu     sync.Mutex
 	byRank [fullRank + 1][]*block
-	byAddr map[uintptr]*block // by address / blockBytes
+	byAddr map[uintptr]*block // keyed by address / blockBytes
 	idle   int
 }
 
-// take returns a page, whose memory may be dirty.
+// get returns a page. Its memory may be dirty.
 func (p *pagePool) get() unsafe.Pointer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -92,7 +89,7 @@ func (p *pagePool) get() unsafe.Pointer {
 	return unsafe.Add(b.base, i*pageBytes)
 }
 
-// fullest returns the block to take from, or nil if there is none.
+// fullest returns the block to allocate from next, or nil if no block has a free page.
 func (p *pagePool) fullest() *block {
 	for rank := fullRank - 1; rank >= 0; rank-- {
 		if list := p.byRank[rank]; len(list) > 0 {
@@ -104,7 +101,7 @@ func (p *pagePool) fullest() *block {
 
 func (p *pagePool) grow() {
 	region := unsafe.Pointer(unsafe.SliceData(mapMemory(regionBytes)))
-	for at := regionBytes - blockBytes; at >= 0; at -= blockBytes { // the lowest is taken first
+	for at := regionBytes - blockBytes; at >= 0; at -= blockBytes { // the lowest address is used first
 		b := &block{base: unsafe.Add(region, at), free: allFree}
 		p.byAddr[uintptr(b.base)/blockBytes] = b
 		p.list(b)
@@ -127,17 +124,17 @@ func (p *pagePool) put(page unsafe.Pointer) {
 	}
 }
 
-// tidyBlocks is how many blocks one Tidy gives small pages: some 100 µs of work.
+// maxReclaimBlocks is the number of blocks that one call of Reclaim makes sparse, which takes on the order of 100 µs.
 const maxReclaimBlocks = 16
 
-// Tidy gives back memory of blocks that are hardly used. It is to be called a few
-// times a second: what is being emptied or filled at the moment is best left alone.
+// Reclaim releases the free memory of mostly empty blocks and of idle extents. Call it a few times per second. It is
+// not done on every free, because blocks that are being emptied or filled are best left alone.
 func Reclaim() {
 	pool.reclaim()
 	extents.reclaim()
 }
 
-// MappedBytes returns how much memory outside Go's heap the whole process is using for pages and extents.
+// MappedBytes returns the memory outside the Go heap that the process uses for pages and extents.
 func MappedBytes() int64 {
 	pages := 0
 	pool.mu.Lock()
@@ -154,7 +151,7 @@ func (p *pagePool) reclaim() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	next, done := p.fullest(), 0
-	for rank := 2; rank <= sparseBelow; rank++ { // 1 to sparseBelow-1 pages are lent
+	for rank := 2; rank <= sparseBelow; rank++ { // 1 to sparseBelow-1 pages are in use
 		for _, b := range p.byRank[rank] {
 			if b.sparse || b == next {
 				continue
@@ -167,7 +164,7 @@ func (p *pagePool) reclaim() {
 	}
 }
 
-// thin gives the block small pages and discards those that are free.
+// makeSparse disables huge pages for the block and discards its free pages.
 func (p *pagePool) makeSparse(b *block) {
 	b.sparse = true
 	adviseSmall(b.bytes())
@@ -176,7 +173,7 @@ func (p *pagePool) makeSparse(b *block) {
 	}
 }
 
-// emptied keeps the memory of a block that nobody uses, or gives it back.
+// retire handles a block that has become unused. It either retains the block's physical memory or discards it.
 func (p *pagePool) retire(b *block) {
 	if b.sparse {
 		b.sparse = false
@@ -189,7 +186,7 @@ func (p *pagePool) retire(b *block) {
 	discard(b.bytes())
 }
 
-// unlist takes the block out of its list, before it changes.
+// unlist removes the block from its list. Call it before changing the block's rank.
 func (p *pagePool) unlist(b *block) {
 	list := p.byRank[b.rank()]
 	last := list[len(list)-1]
@@ -204,12 +201,12 @@ func (p *pagePool) list(b *block) {
 	*list = append(*list, b)
 }
 
-// holding is the pages and extents that an arena holds, apart from the arena itself so that
-// they can be given back when it is garbage.
+// arenaResources tracks the pages and extents that an arena holds. It is separate from the Arena so that a cleanup
+// function can release them after the Arena is garbage collected.
 type arenaResources struct {
-	base    []unsafe.Pointer // the arena's
-	pages   []page           // the arena's
-	extents map[*Extent]int  // how many records have their values in it
+	base    []unsafe.Pointer // same as Arena.base
+	pages   []page           // same as Arena.pages
+	extents map[*Extent]int  // number of records whose values are in each extent
 }
 
 func (h *arenaResources) addExtent(e *Extent) {

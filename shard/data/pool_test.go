@@ -6,14 +6,15 @@ import (
 	"unsafe"
 )
 
-// census checks that every list holds what it says, and counts.
+// checkLists verifies that every block is in the right list. It returns the number of pages in use and the numbers of
+// sparse and idle blocks.
 func (p *pagePool) checkLists(t *testing.T) (inUse, sparse, idle int) {
 	t.Helper()
 	for rank, list := range p.byRank {
 		for i, b := range list {
 			n := b.inUse()
 			if b.rank() != rank || b.listIndex != i {
-				t.Fatalf("a block of rank %d is number %d of list %d and says %d", b.rank(), i, rank, b.listIndex)
+				t.Fatalf("block of rank %d is at index %d of list %d but records index %d", b.rank(), i, rank, b.listIndex)
 			}
 			inUse += n
 			if b.sparse {
@@ -23,12 +24,12 @@ func (p *pagePool) checkLists(t *testing.T) (inUse, sparse, idle int) {
 				idle++
 			}
 			if b.idle && n > 0 || b.sparse && n >= denseFrom {
-				t.Fatalf("a block with %d pages lent: idle %v, sparse %v", n, b.idle, b.sparse)
+				t.Fatalf("block with %d pages in use: idle %v, sparse %v", n, b.idle, b.sparse)
 			}
 		}
 	}
 	if idle != p.idle || idle > maxIdleBlocks {
-		t.Fatalf("%d blocks are idle, %d counted, at most %d allowed", idle, p.idle, maxIdleBlocks)
+		t.Fatalf("%d blocks are idle, but the pool counts %d and the limit is %d", idle, p.idle, maxIdleBlocks)
 	}
 	return inUse, sparse, idle
 }
@@ -49,7 +50,7 @@ func TestPoolNeverAllocatesPageTwice(t *testing.T) {
 		if want := 600 * (1 + step/5000%2); len(held) == 0 || r.IntN(1200) > len(held)*600/want {
 			page := p.get()
 			if out[page] {
-				t.Fatal("a page was lent twice")
+				t.Fatal("page was allocated twice")
 			}
 			out[page] = true
 			*(*uint64)(page) = uint64(step)
@@ -60,7 +61,7 @@ func TestPoolNeverAllocatesPageTwice(t *testing.T) {
 		if step%500 == 0 {
 			p.reclaim()
 			if inUse, _, _ := p.checkLists(t); inUse != len(held) {
-				t.Fatalf("%d pages are lent, %d are held", inUse, len(held))
+				t.Fatalf("%d pages in use, want %d", inUse, len(held))
 			}
 		}
 	}
@@ -68,11 +69,12 @@ func TestPoolNeverAllocatesPageTwice(t *testing.T) {
 		free(r.IntN(len(held)))
 	}
 	if inUse, sparse, idle := p.checkLists(t); inUse != 0 || sparse != 0 || idle == 0 {
-		t.Fatalf("at the end %d pages are lent, %d blocks sparse, %d idle", inUse, sparse, idle)
+		t.Fatalf("after freeing all pages: %d pages in use, %d sparse blocks, %d idle blocks", inUse, sparse, idle)
 	}
 }
 
-// Few pages that are left of a block must not hold the memory of all.
+// TestPoolMakesBlocksSparseAndDenseAgain verifies that a few live pages do not keep the memory of their whole block
+// resident.
 func TestPoolMakesBlocksSparseAndDenseAgain(t *testing.T) {
 	p := pagePool{byAddr: map[uintptr]*block{}}
 	alloc := func(n int) (held []unsafe.Pointer) {
@@ -90,32 +92,33 @@ func TestPoolMakesBlocksSparseAndDenseAgain(t *testing.T) {
 	}
 	p.reclaim()
 	if _, sparse, _ := p.checkLists(t); sparse != 1 || !p.byAddr[uintptr(first[0])/blockBytes].sparse {
-		t.Fatalf("%d blocks are sparse, want the one of which less is lent, and not the one to take from", sparse)
+		t.Fatalf("%d sparse blocks, want only the emptier block, not the one that serves allocations", sparse)
 	}
 	alloc(2*blockPages - 3)
 	if inUse, sparse, _ := p.checkLists(t); inUse != 2*blockPages || sparse != 0 || len(p.byRank[fullRank]) != 2 {
-		t.Fatalf("%d pages are lent, %d blocks sparse; want two full blocks", inUse, sparse)
+		t.Fatalf("%d pages in use and %d sparse blocks, want two full blocks", inUse, sparse)
 	}
 }
 
-// An empty block that has kept its memory is taken before one that has none.
+// TestPoolPrefersResidentBlocks verifies that an empty block whose memory is still resident is reused before one whose
+// memory was released.
 func TestPoolPrefersResidentBlocks(t *testing.T) {
 	p := pagePool{byAddr: map[uintptr]*block{}}
 	var held []unsafe.Pointer
 	for range blockPages * (maxIdleBlocks + 2) {
 		held = append(held, p.get())
 	}
-	for _, page := range held { // the first blocks keep theirs, the last ones do not
+	for _, page := range held { // only the first maxIdleBlocks blocks stay resident
 		p.put(page)
 	}
 	if _, _, idle := p.checkLists(t); idle != maxIdleBlocks {
-		t.Fatalf("%d blocks keep their memory, want %d", idle, maxIdleBlocks)
+		t.Fatalf("%d blocks stayed resident, want %d", idle, maxIdleBlocks)
 	}
 	for range blockPages * maxIdleBlocks {
 		p.get()
 	}
 	if _, _, idle := p.checkLists(t); idle != 0 {
-		t.Fatalf("%d blocks with memory were left aside for such without", idle)
+		t.Fatalf("%d resident blocks were skipped in favor of released ones", idle)
 	}
 }
 
@@ -128,7 +131,7 @@ func TestSubpagesDoNotOverlap(t *testing.T) {
 		size uint8
 	}
 	var held []subpage
-	out := map[uintptr]bool{} // by address / leastPart
+	out := map[uintptr]bool{} // keyed by address / minSubpageBytes
 	each := func(q subpage, f func(at uintptr)) {
 		for i := range uintptr(sizeBytes(q.size) / minSubpageBytes) {
 			f(uintptr(q.at)/minSubpageBytes + i)
@@ -140,7 +143,7 @@ func TestSubpagesDoNotOverlap(t *testing.T) {
 			q.at = p.get(q.size)
 			each(q, func(at uintptr) {
 				if out[at] {
-					t.Fatal("memory was lent twice")
+					t.Fatal("subpages overlap")
 				}
 				out[at] = true
 			})
@@ -158,16 +161,17 @@ func TestSubpagesDoNotOverlap(t *testing.T) {
 		p.put(q.at, q.size)
 	}
 	if inUse, _, _ := pages.checkLists(t); inUse != 0 || len(p.byAddr) != 0 {
-		t.Fatalf("at the end %d pages are lent, %d in parts", inUse, len(p.byAddr))
+		t.Fatalf("after freeing all subpages: %d pages in use, %d still split", inUse, len(p.byAddr))
 	}
 	for size := range p.sizes {
 		if p.sizes[size].nonEmpty != 0 {
-			t.Errorf("size %d has pages in its lists", size)
+			t.Errorf("size class %d still has pages in its lists", size)
 		}
 	}
 }
 
-// Parts are taken from the pages of which most is lent, so that the others get empty.
+// TestSubpagePoolPrefersFullestPage verifies that subpages are allocated from the fullest page, so that the other pages
+// can drain.
 func TestSubpagePoolPrefersFullestPage(t *testing.T) {
 	pages := pagePool{byAddr: map[uintptr]*block{}}
 	p := subpagePool{pages: &pages, byAddr: map[uintptr]*splitPage{}}
@@ -176,14 +180,14 @@ func TestSubpagePoolPrefersFullestPage(t *testing.T) {
 	for range 2 * each {
 		held = append(held, p.get(size))
 	}
-	for i := range each - 1 { // one is left of the first page, all but one of the second
+	for i := range each - 1 { // leave one subpage in use on the first page
 		p.put(held[i], size)
 	}
 	p.put(held[each], size)
 	if again := p.get(size); again != held[each] {
-		t.Error("a part was taken from the page of which less is lent")
+		t.Error("subpage was allocated from the emptier page")
 	}
 	if p.put(held[each-1], size); len(p.byAddr) != 1 {
-		t.Errorf("%d pages are in parts, want 1", len(p.byAddr))
+		t.Errorf("%d pages are split, want 1", len(p.byAddr))
 	}
 }

@@ -5,8 +5,7 @@ import (
 	"unsafe"
 )
 
-// PrefetchGroup lets the processor fetch the group where a lookup of hash h begins,
-// while the caller goes on. It tells whether there is one.
+// PrefetchGroup prefetches the group at which a lookup of hash h starts. It reports whether there is such a group.
 func (t *Table) PrefetchGroup(h uint64) bool {
 	s := t.segment(h)
 	if s.used == 0 {
@@ -16,8 +15,8 @@ func (t *Table) PrefetchGroup(h uint64) bool {
 	return true
 }
 
-// PrefetchPage lets the processor fetch what the arena knows of the page of the record that PrefetchRecord will fetch.
-// The record's group should be there by then.
+// PrefetchPage prefetches the page metadata of the record that PrefetchRecord will fetch. The record's group should
+// already be in the cache.
 func (t *Table) PrefetchPage(a *Arena, h uint64) {
 	if r := t.likelyBlock(a, h); r != 0 {
 		prefetch(unsafe.Pointer(&a.base[r>>pageShift]))
@@ -25,8 +24,9 @@ func (t *Table) PrefetchPage(a *Arena, h uint64) {
 	}
 }
 
-// PrefetchRecord lets the processor fetch the record that a lookup of hash h will most likely compare with, unless it is
-// a large one. If there is none it fetches where a new one will most likely be. The group should be there by then.
+// PrefetchRecord prefetches the record that a lookup of hash h is most likely to compare, unless it is a large record.
+// If there is no such record, it prefetches the block that a new record is most likely to use. The group should already
+// be in the cache.
 func (t *Table) PrefetchRecord(a *Arena, h uint64) {
 	if r := t.likelyBlock(a, h); r != 0 && a.base[r>>pageShift] != nil {
 		p := a.ptr(r)
@@ -34,10 +34,11 @@ func (t *Table) PrefetchRecord(a *Arena, h uint64) {
 	}
 }
 
-// shortRecord is how many bytes of a record are prefetched.
+// prefetchRecordBytes is the number of bytes of a record that are prefetched.
 const prefetchRecordBytes = 96
 
-// likelyBlock returns the block of the likely record, or else the one behind the newest; 0: there is neither.
+// likelyBlock returns the block of the record that probably has hash h, or else the block after the most recent
+// allocation. It returns 0 if there is nothing to prefetch.
 func (t *Table) likelyBlock(a *Arena, h uint64) Ref {
 	switch r := t.likelyRecord(h); {
 	case r == 0:
@@ -48,39 +49,39 @@ func (t *Table) likelyBlock(a *Arena, h uint64) Ref {
 	return 0
 }
 
-// PrefetchArena lets the processor fetch what each lookup and allocation reads of an arena.
+// PrefetchMetadata prefetches the arena fields that every lookup and allocation reads.
 func (a *Arena) PrefetchMetadata() { PrefetchFields(&a.arenaCounters, &a.partial[len(a.partial)/4]) }
 
-// Prefetch lets the processor fetch a record, unless it is a large one.
+// Prefetch prefetches a record, unless it is a large record.
 func (a *Arena) Prefetch(r Ref) {
 	if r&largeBit == 0 {
 		prefetch(a.ptr(r))
 	}
 }
 
-// PrefetchLine lets the processor fetch the cache line at p, which it does not read: others may be changing it.
+// PrefetchLine prefetches the cache line at p. It does not read *p, so it is safe while other goroutines write to it.
 func PrefetchLine[T any](p *T) { prefetch(unsafe.Pointer(p)) }
 
-// PrefetchAll is PrefetchLine for all of a value. It does nothing with nil.
+// PrefetchAll is like PrefetchLine for every cache line of *p. It does nothing if p is nil.
 func PrefetchAll[T any](p *T) {
 	if p != nil {
 		prefetchLines(unsafe.Pointer(p), unsafe.Add(unsafe.Pointer(p), unsafe.Sizeof(*p)-1))
 	}
 }
 
-// PrefetchFields is PrefetchLine for the fields of one struct, from first to the beginning of last.
+// PrefetchFields is like PrefetchLine for the fields of one struct, from first to the start of last.
 func PrefetchFields[A, B any](first *A, last *B) {
 	prefetchLines(unsafe.Pointer(first), unsafe.Pointer(last))
 }
 
-// PrefetchSlice is PrefetchLine for the beginning of a slice's memory, also of an empty one's.
+// PrefetchSlice is like PrefetchLine for the start of a slice's backing array, even if the slice has length 0.
 func PrefetchSlice[T any](s []T) {
 	if cap(s) > 0 {
 		prefetch(unsafe.Pointer(unsafe.SliceData(s)))
 	}
 }
 
-// likely returns the first record in the home group of hash h that may have it, or 0.
+// likelyRecord returns the first record in the home group of hash h whose tag matches, or 0 if there is none.
 func (t *Table) likelyRecord(h uint64) Ref {
 	s := t.segment(h)
 	if s.used == 0 {
@@ -98,8 +99,8 @@ func (t *Table) likelyRecord(h uint64) Ref {
 	return *l.ref(i)
 }
 
-// fetch lets the processor fetch the records of group g, if there is one: walk waits for
-// memory once a group rather than once a record.
+// prefetchRecords prefetches the records of group g, if that group exists, so that walk stalls on memory once per group
+// instead of once per record.
 func (s *segment) prefetchRecords(a *Arena, g int) {
 	if g == s.groups() {
 		return
@@ -112,5 +113,5 @@ func (s *segment) prefetchRecords(a *Arena, g int) {
 	}
 }
 
-// home is the group where hash h belongs.
+// home returns the group at which the probe sequence for hash h starts.
 func (s *segment) home(h uint64) line { return s.line(int(h) & (s.groups() - 1)) }

@@ -4,13 +4,12 @@ package data
 
 import "unsafe"
 
-// prefetch asks the processor to bring the cache line at p closer. It reads nothing, so
-// p may be any address.
+// prefetch hints the processor to load the cache line at p. It does not dereference p, so any address is allowed.
 //
 //go:noescape
 func prefetch(p unsafe.Pointer)
 
-// prefetchLines is prefetch for all lines from that of first to that of last.
+// prefetchLines prefetches all cache lines from the one containing first to the one containing last.
 //
 //go:noescape
 func prefetchLines(first, last unsafe.Pointer)

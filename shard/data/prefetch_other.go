@@ -4,7 +4,7 @@ package data
 
 import "unsafe"
 
-// prefetch does nothing here: lookups wait for memory one after the other.
+// prefetch is a no-op on this architecture, so cache misses are not overlapped.
 func prefetch(unsafe.Pointer) {}
 
 func prefetchLines(_, _ unsafe.Pointer) {}

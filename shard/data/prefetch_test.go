@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestLikelyRecord: what is fetched ahead is nearly always what the lookup will compare
-// with, and where it is not, nothing is harmed.
+// TestLikelyRecord verifies that the prefetched record is usually the one that the lookup needs, and that a wrong guess
+// is harmless.
 func TestLikelyRecord(t *testing.T) {
 	a := NewArena()
 	defer a.Close()
@@ -28,7 +28,7 @@ func TestLikelyRecord(t *testing.T) {
 	for key, r := range at {
 		h := testHash([]byte(key))
 		if !table.PrefetchGroup(h) {
-			t.Fatalf("%s: no group", key)
+			t.Fatalf("%s: no group to prefetch", key)
 		}
 		table.PrefetchRecord(a, h)
 		if table.likelyRecord(h) == r {
@@ -36,12 +36,12 @@ func TestLikelyRecord(t *testing.T) {
 		}
 	}
 	if hits < keys*8/10 {
-		t.Errorf("%d of %d records are fetched", hits, keys)
+		t.Errorf("only %d of %d records were predicted", hits, keys)
 	}
 }
 
-// TestPrefetchOfAnything: no state of a table is one in which fetching ahead fails, or
-// changes what is found.
+// TestPrefetchInAnyTableState verifies that prefetching never panics or affects lookups, whatever the state of the
+// table.
 func TestPrefetchInAnyTableState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := NewArena()

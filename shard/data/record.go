@@ -5,26 +5,27 @@ import (
 	"unsafe"
 )
 
-// A record is, in an arena block:
+// A record in an arena block has this layout:
 //
-//	byte 0     tag: 4 bits of kind, 3 of encoding (the owner's), 1 "has expiry"
-//	bytes 1-3  access clock (the owner's), 24 bits
-//	bytes 4-5  key length    bytes 6-7  value length
-//	8 bytes    expiry, if the tag says so
+//	byte 0     tag: 4 bits of kind and 3 of encoding (both caller-defined), 1 "has expiry" bit
+//	bytes 1-3  access clock (caller-defined)
+//	bytes 4-5  key length
+//	bytes 6-7  value length
+//	8 bytes    expiry, only if the tag's expiry bit is set
 //	key, value
 //
-// A record over maxBlock is a largeRecord.
+// A record larger than maxBlock is stored as a largeRecord instead.
 const (
 	smallHeader = 8
 	expiryBytes = 8
 	expiryFlag  = 0x80
-	// ClockMask keeps an access clock to its 24 bits.
+	// ClockMask masks an access clock to its 24 bits.
 	ClockMask = 1<<24 - 1
-	tagBytes  = 4 // tag and clock, one word
+	tagBytes  = 4 // the tag and the clock form one word
 )
 
-// Alloc makes a record with the given tag (kind and encoding, below 0x80), a
-// copy of key, and room for a value of vlen bytes. expiry ≠ 0 is kept too.
+// Alloc creates a record with the given tag, a copy of key and an uninitialized value of vlen bytes. The tag holds the
+// kind and encoding and must be below 0x80. An expiry of 0 means none.
 func (a *Arena) Alloc(tag byte, key []byte, vlen int, expiry int64) Ref {
 	n := len(key) + vlen
 	if expiry != 0 {
@@ -46,7 +47,7 @@ func (a *Arena) Alloc(tag byte, key []byte, vlen int, expiry int64) Ref {
 	return r
 }
 
-// Free gives the record's memory back; r is invalid afterwards.
+// Free frees the record and invalidates r.
 func (a *Arena) Free(r Ref) {
 	if r&largeBit == 0 {
 		a.release(r)
@@ -75,8 +76,7 @@ func (a *Arena) SetTag(r Ref, tag byte) {
 // Clock returns the access clock.
 func (a *Arena) Clock(r Ref) uint32 { return *a.head(r) >> 8 }
 
-// SetClock changes the access clock, 24 bits. A record that has it already is
-// not written to.
+// SetClock sets the 24-bit access clock. It does not write to the record if the clock is unchanged.
 func (a *Arena) SetClock(r Ref, clock uint32) {
 	h := a.head(r)
 	if word := *h&0xFF | clock<<8; word != *h {
@@ -84,7 +84,7 @@ func (a *Arena) SetClock(r Ref, clock uint32) {
 	}
 }
 
-// Expiry returns the expiry kept in the record, 0 if it has none.
+// Expiry returns the record's expiry, or 0 if it has none.
 func (a *Arena) Expiry(r Ref) int64 {
 	if r&largeBit != 0 {
 		return a.largeAt(r).expiry
@@ -96,7 +96,7 @@ func (a *Arena) Expiry(r Ref) int64 {
 	return *(*int64)(unsafe.Add(p, smallHeader))
 }
 
-// Key returns the record's key: a view, valid until the record is freed.
+// Key returns the record's key. The slice aliases the record and is valid until the record is freed.
 func (a *Arena) Key(r Ref) []byte {
 	if r&largeBit != 0 {
 		return a.largeAt(r).key
@@ -109,8 +109,8 @@ func (a *Arena) Key(r Ref) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(p, at)), int(*(*uint16)(unsafe.Add(p, 4))))
 }
 
-// Val returns the record's value: a view that may be written to, valid until
-// the record is freed or resized.
+// Val returns the record's value. The slice aliases the record, may be written to, and is valid until the record is
+// freed or resized.
 func (a *Arena) Val(r Ref) []byte {
 	if r&largeBit != 0 {
 		return a.largeAt(r).val
@@ -123,8 +123,8 @@ func (a *Arena) Val(r Ref) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(p, at)), int(*(*uint16)(unsafe.Add(p, 6))))
 }
 
-// Room returns the record's value with the capacity of its block, to be changed and given
-// to Store.
+// ValWithCap is like Val, but the slice's capacity extends to the end of the block. Modify it and pass the result to
+// Store.
 func (a *Arena) ValWithCap(r Ref) []byte {
 	val := a.Val(r)
 	if r&largeBit != 0 {
@@ -134,15 +134,15 @@ func (a *Arena) ValWithCap(r Ref) []byte {
 	return unsafe.Slice(unsafe.SliceData(val), int(uintptr(end)-uintptr(unsafe.Pointer(unsafe.SliceData(val)))))[:len(val)]
 }
 
-// A record may leave a part of its block empty, or so many bytes, before Store gives it a
-// smaller one: so what grows and shrinks in turns, as a queue does, stays where it is.
+// Store moves a record to a smaller block only if its unused space exceeds both 1/slackDivisor of the capacity and
+// slackBytes. A value that alternately grows and shrinks, such as a queue, therefore stays in place.
 const (
 	slackDivisor = 4
 	slackBytes   = 128
 )
 
-// Store makes b the record's value: what Room returned, changed in place, or other memory,
-// which is copied. It returns where the record, which may move, and its value are then.
+// Store makes b the record's value. b is either the result of ValWithCap, modified in place, or other memory, which is
+// copied. The record may move, so Store returns its new Ref and value.
 func (a *Arena) Store(r Ref, b []byte) (to Ref, val []byte) {
 	buf := a.ValWithCap(r)
 	inPlace := unsafe.SliceData(b) == unsafe.SliceData(buf)
@@ -160,9 +160,9 @@ func (a *Arena) Store(r Ref, b []byte) (to Ref, val []byte) {
 	return to, val
 }
 
-// Resize gives the record room for a value of vlen bytes, keeping the value's
-// first bytes, tag, clock, expiry and key. New bytes are undefined; the caller writes
-// them. The record may move: the returned Ref replaces r, which is then freed.
+// Resize changes the length of the record's value to vlen, preserving the tag, clock, expiry, key and the leading bytes
+// of the value. Added bytes are uninitialized. The record may move, in which case r is freed and the returned Ref
+// replaces it.
 func (a *Arena) Resize(r Ref, vlen int) Ref {
 	if r&largeBit != 0 {
 		return a.resizeLarge(r, vlen)
@@ -181,8 +181,7 @@ func (a *Arena) Resize(r Ref, vlen int) Ref {
 	return a.Move(r, vlen, expiry)
 }
 
-// Move makes the record anew with another value length or expiry (0: none) and
-// frees r.
+// Move reallocates the record with a new value length and expiry, and frees r. An expiry of 0 means none.
 func (a *Arena) Move(r Ref, vlen int, expiry int64) Ref {
 	moved := a.Alloc(a.Tag(r), a.Key(r), vlen, expiry)
 	a.SetClock(moved, a.Clock(r))
@@ -191,7 +190,7 @@ func (a *Arena) Move(r Ref, vlen int, expiry int64) Ref {
 	return moved
 }
 
-// SetExpiry changes, adds or (0) removes the expiry. The record may move.
+// SetExpiry sets the record's expiry, or removes it if expiry is 0. The record may move.
 func (a *Arena) SetExpiry(r Ref, expiry int64) Ref {
 	if r&largeBit != 0 {
 		a.largeAt(r).expiry = expiry
@@ -207,7 +206,7 @@ func (a *Arena) SetExpiry(r Ref, expiry int64) Ref {
 	return r
 }
 
-// Bytes returns how much memory the record takes, block rounding included.
+// Bytes returns the memory that the record uses, including rounding to its block size.
 func (a *Arena) Bytes(r Ref) int64 {
 	if r&largeBit != 0 {
 		return a.largeAt(r).bytes()

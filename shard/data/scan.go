@@ -5,19 +5,16 @@ import (
 	"slices"
 )
 
-// ScanBits is the width of a Scan position: positions are the high bits of
-// hashes, and the hash order is the order of a scan. As a record's hash never
-// changes, one that is there from the first call to the last is met whatever
-// splits, merges or moves in between; a record may be met twice only if it was
-// added again.
+// ScanBits is the number of bits in a scan position. A record's position is the high bits of its hash, so a scan
+// proceeds in hash order. Because a hash never changes, a record that exists throughout a scan is visited regardless of
+// any splits, merges or moves. A record can be visited twice only if it was added again.
 const ScanBits = 38
 
 const scanEnd = 1 << ScanBits
 
-// Scan calls f for the records whose positions lie from pos on, in spans of the
-// hash space, until at least want records were met or the table ends. It
-// returns the position to go on from, and whether the table has ended.
-// f must not change the table.
+// Scan calls f for the records at or after position pos, one span of the hash space at a time, until it has visited at
+// least want records or reached the end. It returns the position to resume from and whether the scan is complete. f
+// must not modify the table.
 func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (next uint64, done bool) {
 	for visited := 0; visited < want; {
 		if pos >= scanEnd || t.count == 0 {
@@ -41,8 +38,8 @@ func (t *Table) Scan(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (
 	return pos, pos >= scanEnd
 }
 
-// ScanPage is Scan that ends after want records, where Scan may meet a few
-// times as many. It meets more only if they have the position of the last.
+// ScanPage is like Scan but stops after want records, whereas Scan may visit several times as many. It visits more only
+// if they share the position of the last record.
 func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref)) (next uint64, done bool) {
 	var buf [64]scanEntry
 	for want > 0 {
@@ -56,7 +53,7 @@ func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref
 			pos, want = end, want-int(s.used)
 			continue
 		}
-		end = min(end, pos+2*s.span(want)) // twice, so that one walk mostly finds enough
+		end = min(end, pos+2*s.span(want)) // doubled, so that one pass usually finds enough
 		visited := s.between(a, hash, pos, end, buf[:0])
 		if len(visited) > want {
 			slices.SortFunc(visited, func(x, y scanEntry) int { return cmp.Compare(x.pos, y.pos) })
@@ -72,13 +69,13 @@ func (t *Table) ScanPage(a *Arena, hash Hasher, pos uint64, want int, f func(Ref
 	return pos, pos >= scanEnd
 }
 
-// placed is a record with its position in a scan.
+// scanEntry is a record together with its scan position.
 type scanEntry struct {
 	pos uint64
 	ref Ref
 }
 
-// between appends the records whose positions lie from pos on and before end.
+// between appends the records whose positions are in [pos, end).
 func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, to []scanEntry) []scanEntry {
 	s.walk(a, func(r Ref) {
 		if p := hash(a.Key(r)) >> (64 - ScanBits); p >= pos && p < end {
@@ -88,8 +85,8 @@ func (s *segment) between(a *Arena, hash Hasher, pos, end uint64, to []scanEntry
 	return to
 }
 
-// span returns the width of a part of the segment's hash space that holds
-// about want records: a power of two that divides the segment's own width.
+// span returns the width of a range of the hash space that holds about want of the segment's records. The result is a
+// power of two that divides the segment's width.
 func (s *segment) span(want int) uint64 {
 	width := s.width()
 	for n := int(s.used); n/2 >= want && width > 1; n /= 2 {
@@ -98,5 +95,5 @@ func (s *segment) span(want int) uint64 {
 	return width
 }
 
-// width returns how much of the hash space the segment has.
+// width returns the size of the part of the hash space that the segment covers.
 func (s *segment) width() uint64 { return uint64(scanEnd) >> s.depth }

@@ -6,21 +6,20 @@ import (
 	"unsafe"
 )
 
-// segment is a small open-addressed table of refs: groups of 12 places, each
-// group one cache line, so that a lookup mostly reads one line before it reads the
-// record. A line is
+// segment is a small open-addressed table of Refs. It consists of groups of 12 slots. Each group fills one cache line,
+// so a lookup usually reads only one line before it reads the record. The layout of a group is:
 //
-//	bytes 0-11   control bytes: 0 for a free place, else 7 bits of the hash
-//	bytes 12-15  overflow: how many records passed by this group because it was full
+//	bytes 0-11   control bytes: 0 for a free slot, otherwise 7 bits of the hash
+//	bytes 12-15  overflow: the number of records that skipped this group because it was full
 //	bytes 16-63  refs
 //
-// A search goes on to the next group only where the overflow is not 0, so a
-// removal leaves no tombstone. The lines hold no pointers.
+// A probe continues to the next group only if the overflow count is not 0, so removal needs no tombstones. Groups
+// contain no pointers.
 type segment struct {
 	mem   unsafe.Pointer // nil while empty
 	used  uint16
-	log2  uint8 // of the number of groups
-	depth uint8 // bits of the hash that all its records share
+	log2  uint8 // log2 of the number of groups
+	depth uint8 // number of leading hash bits that all its records share
 }
 
 const (
@@ -29,23 +28,23 @@ const (
 	groupSize = 12
 	refsAt    = 16
 	refBytes  = 4
-	maxLog2   = 6 // a split moves at most 672 records: tens of microseconds
+	maxLog2   = 6 // a split moves at most 672 records, which takes tens of microseconds
 	ctrlUsed  = 0x80
 	lsb       = 0x0101010101010101
 	msb       = 0x8080808080808080
-	// tailMask keeps the 4 control bytes of a line's second word.
+	// tailMask selects the 4 control bytes in a group's second word.
 	tailMask = 0xFFFF_FFFF
-	tagShift = 20 // tag bits stand clear of group bits (low) and depth bits (high)
+	tagShift = 20 // tag bits do not overlap the group bits (low) or the depth bits (high)
 )
 
 func (s *segment) groups() int { return 1 << s.log2 }
 
-// limit is how many records fill 1<<log2 groups: 7/8 of the places.
+// maxLoad returns the number of records that 1<<log2 groups may hold, which is 7/8 of their slots.
 func maxLoad(log2 uint8) int { return groupSize << log2 * 7 / 8 }
 
 func tagOf(h uint64) byte { return ctrlUsed | byte(h>>tagShift) }
 
-// line is a group.
+// line points to the cache line of one group.
 type line struct{ p unsafe.Pointer }
 
 func (s *segment) line(g int) line { return line{unsafe.Add(s.mem, g<<lineShift)} }
@@ -53,34 +52,34 @@ func (s *segment) line(g int) line { return line{unsafe.Add(s.mem, g<<lineShift)
 func (l line) ref(i int) *Ref   { return (*Ref)(unsafe.Add(l.p, refsAt+i*refBytes)) }
 func (l line) ctrl(i int) *byte { return (*byte)(unsafe.Add(l.p, i)) }
 
-// overflow counts the records whose home is here or before, and whose place is
-// behind.
+// overflow returns the counter of records whose home is this group or an earlier one, but that are stored in a later
+// one.
 func (l line) overflow() *uint32 { return (*uint32)(unsafe.Add(l.p, groupSize)) }
 
-// words returns the control bytes: 8, and 4 in the low half of tail.
+// words returns the 12 control bytes: 8 in head and 4 in the low half of tail.
 func (l line) words() (head, tail uint64) {
 	b := (*[16]byte)(l.p)
 	return binary.LittleEndian.Uint64(b[:8]), binary.LittleEndian.Uint64(b[8:])
 }
 
-// matches has the top bit set in each byte of word that equals b. It may also
-// mark a byte after a true match, which the caller's compare weeds out.
+// matches returns a word with the top bit set in each byte of word that equals b. It may also flag a byte that follows
+// a true match, so the caller must verify each candidate.
 func matches(word uint64, b byte) uint64 {
 	x := word ^ lsb*uint64(b)
 	return (x - lsb) &^ x & msb
 }
 
-// place is where a record stands.
+// tableSlot identifies a slot in a segment.
 type tableSlot struct {
 	l line
-	i int // -1: nowhere
+	i int // index in the group, or -1 for no slot
 }
 
 var noSlot = tableSlot{i: -1}
 
 func (p tableSlot) ref() *Ref { return p.l.ref(p.i) }
 
-// find returns the place of the record with this key.
+// find returns the slot of the record with the given key, or noSlot.
 func (s *segment) find(a *Arena, h uint64, key []byte) tableSlot {
 	if s.used == 0 {
 		return noSlot
@@ -106,7 +105,7 @@ func (s *segment) find(a *Arena, h uint64, key []byte) tableSlot {
 	return noSlot
 }
 
-// findRef returns the place of r, whose key hashes to h.
+// findRef returns the slot of r, whose key hashes to h, or noSlot.
 func (s *segment) findRef(h uint64, r Ref) tableSlot {
 	if s.used == 0 {
 		return noSlot
@@ -126,7 +125,7 @@ func (s *segment) findRef(h uint64, r Ref) tableSlot {
 	return noSlot
 }
 
-// put adds r; the caller has made room.
+// put adds r. The caller must ensure that there is a free slot.
 func (s *segment) put(h uint64, r Ref) {
 	mask := s.groups() - 1
 	for g := int(h) & mask; ; g = (g + 1) & mask {
@@ -143,7 +142,7 @@ func (s *segment) put(h uint64, r Ref) {
 	}
 }
 
-// remove empties the place of a record that hashes to h.
+// remove clears the slot of a record whose key hashes to h.
 func (s *segment) remove(h uint64, p tableSlot) {
 	*p.l.ctrl(p.i) = 0
 	s.used--
@@ -160,15 +159,15 @@ func (s *segment) resize(a *Arena, hash Hasher, log2 uint8) {
 	old.rehash(a, hash, s.put)
 }
 
-// allocate replaces the segment's groups by 1<<log2 empty ones, and charges the difference to the arena.
+// allocate replaces the segment's groups with 1<<log2 empty ones and charges the difference to the arena.
 func (s *segment) allocate(a *Arena, log2 uint8) {
 	a.heap += lineBytes<<log2 - s.bytes()
-	// Go aligns blocks of these sizes to their lines.
+	// Go aligns allocations of these sizes to cache lines.
 	block := make([]uint64, lineBytes/8<<log2)
 	*s = segment{mem: unsafe.Pointer(unsafe.SliceData(block)), log2: log2, depth: s.depth}
 }
 
-// each calls f for every record, in the order of places, until f says false.
+// each calls f for every record in slot order until f returns false.
 func (s *segment) each(f func(Ref) bool) bool {
 	if s.used == 0 {
 		return true
@@ -189,7 +188,7 @@ func (s *segment) rehash(a *Arena, hash Hasher, f func(h uint64, r Ref)) {
 	s.walk(a, func(r Ref) { f(hash(a.Key(r)), r) })
 }
 
-// walk calls f, which reads the record, for every record.
+// walk calls f for every record. It prefetches the records, because f is expected to read them.
 func (s *segment) walk(a *Arena, f func(Ref)) {
 	if s.used == 0 {
 		return

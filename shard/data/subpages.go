@@ -6,44 +6,45 @@ import (
 	"unsafe"
 )
 
-// Arenas take pages of these sizes: 1 KiB for size 0, each twice the one before. All but
-// the last are parts of a page, so that a node may have many shards that hold little.
+// Arenas use pages of seven sizes. Size 0 is 1 KiB, and each further size is twice the previous one. All but the
+// largest are subpages of a full page, so that a node can have many nearly empty shards cheaply.
 const (
 	minSubpageBytes = 1 << 10
-	fullSize        = 6 // pageBytes
+	fullSize        = 6 // the size of a full page, pageBytes
 	sizeMask        = 7
-	// growthPart is which part of what a size class has its next page may be.
+	// pageGrowthDivisor limits the next page of a size class to this fraction of the memory that the class already
+	// holds.
 	pageGrowthDivisor = 4
 )
 
 func sizeBytes(size uint8) int64 { return minSubpageBytes << (size & sizeMask) }
 
-// parts lends what arenas take: pages of the pool, and parts of them.
+// subpages is the allocator that arenas use, both for full pages and for subpages.
 var subpages = subpagePool{pages: &pool, byAddr: map[uintptr]*splitPage{}}
 
-// parted is a page that is lent in parts of one size.
+// splitPage is a page that is divided into subpages of one size.
 type splitPage struct {
 	base      unsafe.Pointer
-	free      uint64 // a bit for each part that is not lent
-	listIndex int    // in its list
+	free      uint64 // one bit per free subpage
+	listIndex int    // index in its byInUse list
 }
 
-// partPool takes parts from the pages of which most is lent, so that the others get empty
-// and go back.
+// subpagePool allocates subpages from the fullest pages, so that the other pages can become empty and return to the
+// page pool.
 type subpagePool struct {
 	pages  *pagePool
 	mu     sync.Mutex
 	sizes  [fullSize]subpageClass
-	byAddr map[uintptr]*splitPage // by address / pageBytes
+	byAddr map[uintptr]*splitPage // keyed by address / pageBytes
 }
 
-// partSize has the pages that are lent in parts of one size, unless they have no free part.
+// subpageClass holds the pages that are split into subpages of one size and have at least one free subpage.
 type subpageClass struct {
 	byInUse  [pageBytes / minSubpageBytes][]*splitPage
-	nonEmpty uint64 // a bit for each list that is not empty
+	nonEmpty uint64 // one bit per non-empty list in byInUse
 }
 
-// take returns a page of this size, whose memory may be dirty.
+// get returns a page or subpage of the given size. Its memory may be dirty.
 func (p *subpagePool) get(size uint8) unsafe.Pointer {
 	if size == fullSize {
 		return p.pages.get()
@@ -66,7 +67,7 @@ func (p *subpagePool) get(size uint8) unsafe.Pointer {
 	return unsafe.Add(from.base, int64(i)*sizeBytes(size))
 }
 
-// give takes back what take has returned for this size.
+// put frees a page or subpage that get returned for the same size.
 func (p *subpagePool) put(part unsafe.Pointer, size uint8) {
 	if size == fullSize {
 		p.pages.put(part)
@@ -85,12 +86,12 @@ func (p *subpagePool) put(part unsafe.Pointer, size uint8) {
 	s.list(page, size)
 }
 
-// allParts is a page of which no part is lent.
+// allSubpagesFree returns the free mask of a page with no subpage in use.
 func allSubpagesFree(size uint8) uint64 { return 1<<(pageBytes/sizeBytes(size)) - 1 }
 
 func (q *splitPage) inUse(size uint8) int { return bits.OnesCount64(allSubpagesFree(size) &^ q.free) }
 
-// unlist takes the page out of its list, before it changes.
+// unlist removes the page from its list. Call it before changing the page's free mask.
 func (s *subpageClass) unlist(q *splitPage, size uint8) {
 	if q.free == 0 {
 		return

@@ -2,21 +2,19 @@ package data
 
 import "unsafe"
 
-// Hasher hashes a key. All records of a Table are hashed by the same function,
-// whose 64 bits must all be good: the high ones choose the segment and the order
-// of Scan, the low ones the place.
+// Hasher hashes a key. A Table must always be used with the same Hasher, and all 64 bits must be well distributed,
+// because the high bits select the segment and the scan order while the low bits select the slot.
 type Hasher func(key []byte) uint64
 
-// Table is a set of records found by key: extendible hashing over segments of
-// at most 768 places. A full segment splits in two by one more high bit of the
-// hash, so the work of an insert is bounded however large the table is. Its zero
-// value is an empty table. It owns refs, not records: freeing those is the caller's.
+// Table is a set of records indexed by key. It uses extendible hashing over segments of at most 768 slots. A full
+// segment splits in two on the next high bit of the hash, so the cost of an insert is bounded regardless of the table's
+// size. The zero value is an empty table. A Table stores only Refs; the caller is responsible for freeing the records.
 //
-// A table charges its memory to the arena that its methods are given. A table that is not empty must therefore be
-// discarded with Clear.
+// A table charges its memory to the arena that is passed to its methods, so a non-empty table must be discarded with
+// Clear.
 type Table struct {
-	seg   segment     // the only one, while dir is nil
-	dir   *segmentDir // else one segment for each prefix of the hash
+	seg   segment     // the only segment while dir is nil
+	dir   *segmentDir // maps hash prefixes to segments after the first split
 	count int
 }
 
@@ -25,7 +23,7 @@ type segmentDir struct {
 	segs  []*segment
 }
 
-// Sizes on Go's heap, in bytes.
+// Heap sizes in bytes.
 const (
 	directoryBytes      = int64(unsafe.Sizeof(segmentDir{}))
 	directoryEntryBytes = int64(unsafe.Sizeof(&segment{}))
@@ -48,7 +46,7 @@ func (t *Table) segment(h uint64) *segment {
 	return t.dir.segs[h>>(64-t.dir.depth)]
 }
 
-// Find returns the record with this key, whose hash is h, or 0.
+// Find returns the record with the given key, whose hash is h, or 0 if there is none.
 func (t *Table) Find(a *Arena, h uint64, key []byte) Ref {
 	s := t.segment(h)
 	if p := s.find(a, h, key); p.i >= 0 {
@@ -57,7 +55,7 @@ func (t *Table) Find(a *Arena, h uint64, key []byte) Ref {
 	return 0
 }
 
-// Insert adds r, whose key hashes to h and is not in the table.
+// Insert adds r, whose key hashes to h and must not already be in the table.
 func (t *Table) Insert(a *Arena, hash Hasher, h uint64, r Ref) {
 	s := t.segment(h)
 	for s.mem == nil || int(s.used) >= maxLoad(s.log2) {
@@ -79,7 +77,7 @@ func (t *Table) grow(a *Arena, hash Hasher, h uint64, s *segment) {
 	}
 }
 
-// split divides the segment of hash h by its next hash bit.
+// split divides the segment for hash h in two, using the next bit of the hash.
 func (t *Table) split(a *Arena, hash Hasher, h uint64, s *segment) {
 	if t.dir == nil {
 		only := t.seg
@@ -113,7 +111,7 @@ func (t *Table) split(a *Arena, hash Hasher, h uint64, s *segment) {
 	}
 }
 
-// maxDepth bounds the directory: 2^24 segments hold over 10^10 records.
+// maxDepth limits the size of the segment directory. 2^24 segments hold more than 10^10 records.
 const maxDepth = 24
 
 func (d *segmentDir) double() {
@@ -128,23 +126,22 @@ func (d *segmentDir) double() {
 	d.depth++
 }
 
-// span returns the directory entries of the segment of hash h with that depth.
+// span returns the range of directory entries that point to the segment of the given depth for hash h.
 func (d *segmentDir) span(h uint64, depth uint8) (first, n int) {
 	n = 1 << (d.depth - depth)
 	return int(h>>(64-d.depth)) &^ (n - 1), n
 }
 
-// Replace puts moved in the place of r, whose key hashes to h.
+// Replace replaces r, whose key hashes to h, with moved.
 func (t *Table) Replace(h uint64, r, moved Ref) {
 	s := t.segment(h)
 	*s.findRef(h, r).ref() = moved
 }
 
-// Has tells whether r, whose key hashes to h, is in the table.
+// Has reports whether r, whose key hashes to h, is in the table.
 func (t *Table) Has(h uint64, r Ref) bool { return t.segment(h).findRef(h, r).i >= 0 }
 
-// Remove takes r out, whose key hashes to h. It must be in the table and its
-// key still readable.
+// Remove removes r, whose key hashes to h. r must be in the table, and its key must still be readable.
 func (t *Table) Remove(a *Arena, hash Hasher, h uint64, r Ref) {
 	s := t.segment(h)
 	s.remove(h, s.findRef(h, r))
@@ -159,11 +156,11 @@ func (t *Table) Remove(a *Arena, hash Hasher, h uint64, r Ref) {
 	}
 }
 
-// mergeAt is the number of records below which two neighbours become one
-// segment: well below the limit, so that it does not split again at once.
+// mergeAt is the combined size at or below which two buddy segments are merged. It is well below maxLoad, so that the
+// result does not split again immediately.
 const mergeAt = 256
 
-// merge joins the segment of hash h with its neighbour when both are small.
+// merge merges the segment for hash h with its buddy if both are small.
 func (t *Table) merge(a *Arena, hash Hasher, h uint64, s *segment) {
 	if t.dir == nil || s.depth == 0 {
 		return
@@ -191,7 +188,7 @@ func (t *Table) merge(a *Arena, hash Hasher, h uint64, s *segment) {
 	}
 }
 
-// Each calls f for every record until f says false. f must not change the table.
+// Each calls f for every record until f returns false. f must not modify the table.
 func (t *Table) Each(f func(Ref) bool) {
 	t.eachSegment(func(s *segment) bool { return s.each(f) })
 }
@@ -210,9 +207,9 @@ func (t *Table) eachSegment(f func(*segment) bool) {
 	}
 }
 
-// Random returns a record, each about equally likely, or 0 if there is none:
-// a segment is drawn by its share of the hash space, which is about its share
-// of the records, then one of its records. next returns random numbers.
+// Random returns an approximately uniformly chosen record, or 0 if the table is empty. It picks a segment weighted by
+// its share of the hash space, which approximates its share of the records, and then a record in that segment. next
+// supplies random numbers.
 func (t *Table) Random(next func() uint64) Ref {
 	for t.count > 0 {
 		s := t.segment(next())
@@ -227,8 +224,8 @@ func (t *Table) Random(next func() uint64) Ref {
 	return 0
 }
 
-// Some appends up to n records that stand side by side, from a random place on. There may be fewer, as none beyond a
-// segment are looked at. next returns random numbers.
+// Sample appends up to n adjacent records to list, starting at a random slot. It may return fewer, because it reads
+// only one segment. next supplies random numbers.
 func (t *Table) Sample(list []Ref, n int, next func() uint64) []Ref {
 	s := t.segment(next())
 	if s.used == 0 {
@@ -245,7 +242,7 @@ func (t *Table) Sample(list []Ref, n int, next func() uint64) []Ref {
 	return list
 }
 
-// MemBytes returns the memory of the table itself, records not counted.
+// MemBytes returns the memory that the table itself uses, excluding the records.
 func (t *Table) MemBytes() int64 { return int64(unsafe.Sizeof(*t)) + t.heapBytes() }
 
 // heapBytes returns the memory that the table has charged to its arena.

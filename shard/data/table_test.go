@@ -12,7 +12,7 @@ import (
 
 func testHash(key []byte) uint64 { return xxh3.HashSeed(key, 7) }
 
-// narrowHash makes collisions of places, tags and prefixes common.
+// narrowHash is a weak hash that makes slot, tag and prefix collisions common.
 func narrowHash(key []byte) uint64 { return testHash(key) & 0xE000_0000_0070_0003 }
 
 func TestTableAgainstMap(t *testing.T) {
@@ -59,12 +59,12 @@ func tableModel(t *rapid.T, hash Hasher) {
 	seen := 0
 	table.Each(func(r Ref) bool { seen++; return model[string(a.Key(r))] == string(a.Val(r)) })
 	if seen != len(model) {
-		t.Fatalf("each met %d of %d", seen, len(model))
+		t.Fatalf("Each visited %d of %d records", seen, len(model))
 	}
 }
 
-// TestTableScanGuarantee: what is there all along is met, while the table
-// grows far and shrinks again under the scan.
+// TestTableScanGuarantee verifies that a scan visits every record that is present throughout, even when the table grows
+// and shrinks substantially during the scan.
 func TestTableScanGuarantee(t *testing.T) {
 	t.Run("Scan", func(t *testing.T) { scanGuarantee(t, (*Table).Scan, 200) })
 	t.Run("ScanPage", func(t *testing.T) { scanGuarantee(t, (*Table).ScanPage, 10) })
@@ -94,13 +94,13 @@ func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, 
 			visited++
 			if key := string(a.Key(r)); key[0] == 's' {
 				if stable[key] {
-					t.Fatalf("%s met twice", key)
+					t.Fatalf("%s visited twice", key)
 				}
 				stable[key] = true
 			}
 		})
 		if visited > limit {
-			t.Fatalf("a call for 10 met %d", visited)
+			t.Fatalf("call with count 10 visited %d records", visited)
 		}
 		calls++
 		for range 200 {
@@ -116,7 +116,7 @@ func scanGuarantee(t *testing.T, scan func(*Table, *Arena, Hasher, uint64, int, 
 	}
 	for key, visited := range stable {
 		if !visited {
-			t.Fatalf("%s never met in %d calls", key, calls)
+			t.Fatalf("%s not visited in %d calls", key, calls)
 		}
 	}
 }
@@ -138,14 +138,14 @@ func TestTableShrinksToEmpty(t *testing.T) {
 		a.Free(r)
 	}
 	if small := table.MemBytes(); small > full/10 {
-		t.Errorf("100 of 20000 records left: %d bytes of %d", small, full)
+		t.Errorf("with 100 of 20000 records left, the table uses %d bytes, down from %d", small, full)
 	}
 	visited := map[Ref]int{}
 	for range 20000 {
 		visited[table.Random(rand.Uint64)]++
 	}
 	if len(visited) != 100 {
-		t.Errorf("Random met %d of 100 records", len(visited))
+		t.Errorf("Random returned %d of 100 records", len(visited))
 	}
 	for _, r := range refs[19900:] {
 		table.Remove(a, testHash, testHash(a.Key(r)), r)
@@ -209,8 +209,8 @@ func BenchmarkTableFind(b *testing.B) {
 	b.ReportMetric(float64(a.Used()+table.MemBytes())/float64(len(keys)), "B/key")
 }
 
-// An arena that keeps its pages does not go to the pool for each record that is its only
-// one, and has one page of each class at most when it is empty.
+// TestArenaRetainPages verifies that with RetainPages, an empty arena keeps one page per size class, so that allocating
+// and freeing a single record does not involve the pool.
 func TestArenaRetainPages(t *testing.T) {
 	for _, retain := range []bool{false, true} {
 		a := NewArena()
@@ -224,17 +224,17 @@ func TestArenaRetainPages(t *testing.T) {
 			a.Free(r)
 		}
 		if kept := a.Resident() == pageBytes; kept != retain || a.Used() != 0 {
-			t.Errorf("keeps %v: %d bytes are resident, %d used", retain, a.Resident(), a.Used())
+			t.Errorf("RetainPages=%v: %d bytes resident, %d used", retain, a.Resident(), a.Used())
 		}
 		a.Free(a.Alloc(0, []byte("key"), 64, 0))
 		if kept := a.Resident() == pageBytes; kept != retain {
-			t.Errorf("keeps %v: %d bytes are resident", retain, a.Resident())
+			t.Errorf("RetainPages=%v: %d bytes resident", retain, a.Resident())
 		}
 	}
 }
 
-// A record that grows through all size classes takes no more than two pages beside those
-// that stay, and Trim gives back what nobody uses.
+// TestArenaTrim verifies that a record that grows through all size classes occupies at most two extra pages, and that
+// Trim releases unused pages.
 func TestArenaTrim(t *testing.T) {
 	a := NewArena()
 	defer a.Close()
@@ -243,19 +243,19 @@ func TestArenaTrim(t *testing.T) {
 	for n := 8; n < 4000; n += 8 {
 		r = a.Resize(r, n)
 		if limit := sizeBytes(minPageSize[0]) + 2*8<<10; a.Resident() > limit {
-			t.Fatalf("%d bytes are resident with a value of %d", a.Resident(), n)
+			t.Fatalf("%d bytes resident with a value of %d bytes", a.Resident(), n)
 		}
 	}
 	if a.Trim(); a.Resident() != minSubpageBytes+maxBlock {
-		t.Errorf("%d bytes are resident after Trim", a.Resident())
+		t.Errorf("%d bytes resident after Trim", a.Resident())
 	}
 	if a.Free(r); a.Resident() != minSubpageBytes+maxBlock {
-		t.Errorf("%d bytes are resident with an empty page kept", a.Resident())
+		t.Errorf("%d bytes resident with one empty page retained", a.Resident())
 	}
 }
 
-// What an arena takes follows what it holds: a quarter more for each size class at most, and
-// a small page for one that has hardly any.
+// TestArenaResidentTracksUsage verifies that an arena's resident memory is proportional to its contents, apart from one
+// small page for each size class in use.
 func TestArenaResidentTracksUsage(t *testing.T) {
 	for _, n := range []int{1, 10, 100, 1000, 10_000} {
 		a := NewArena()
@@ -271,12 +271,12 @@ func TestArenaResidentTracksUsage(t *testing.T) {
 			}
 		}
 		if limit := a.Used()*3/2 + baseline; a.Resident() > limit {
-			t.Errorf("%d records of %d bytes take %d, want %d at most", n, a.Used(), a.Resident(), limit)
+			t.Errorf("%d records totaling %d bytes occupy %d bytes, want at most %d", n, a.Used(), a.Resident(), limit)
 		}
 	}
 }
 
-// BenchmarkArenaChurn replaces records of arenas that hold little by others of another size.
+// BenchmarkArenaChurn resizes random records in many small arenas.
 func BenchmarkArenaChurn(b *testing.B) {
 	for _, maxLen := range []int{200, 4000} {
 		b.Run(fmt.Sprint(maxLen), func(b *testing.B) {
@@ -298,8 +298,7 @@ func BenchmarkArenaChurn(b *testing.B) {
 	}
 }
 
-// BenchmarkTableGrow inserts a million records into as many tables as a node has slots,
-// as clients do: one here, one there.
+// BenchmarkTableGrow inserts a million records in random order into one table per hash slot, as client traffic would.
 func BenchmarkTableGrow(b *testing.B) {
 	const tables, keys = 16384, 1 << 20
 	for b.Loop() {

@@ -2,10 +2,8 @@ package data
 
 import "unsafe"
 
-// This file measures an arena. The section "Memory accounting" of ARCHITECTURE.md describes how the figures are used.
-
-// Footprint returns the bytes of data that the arena stands for: its records, the structures on Go's heap that were
-// charged to it with AddHeapBytes, and the arena itself. This is the figure that counts toward maxmemory.
+// Footprint returns the number of bytes that count toward maxmemory: the arena's records, the heap structures charged
+// with AddHeapBytes, and the Arena itself.
 func (a *Arena) Footprint() int64 { return a.used + a.heap + int64(unsafe.Sizeof(*a)) }
 
 // ResidentFootprint returns Footprint plus the unused parts of the arena's pages.
@@ -24,8 +22,8 @@ func HeapSize(n uintptr) int64 {
 	return int64(n+15) &^ 15
 }
 
-// Capacity is how many bytes of records of up to 4 KiB an arena accepts from clients. It is less than a Ref can address,
-// so that commands which have been admitted, and commands which are allowed when memory is short, can complete.
+// Capacity is the total size of small records (up to 4 KiB each) that an arena accepts from clients. It is less than a
+// Ref can address, so that commands that were already admitted, or that are allowed when memory is short, can complete.
 const Capacity = int64(maxPages) * pageBytes * 7 / 8
 
 // SetMaxPages lowers the number of pages that the arena can address, so that tests can fill it.
@@ -33,8 +31,8 @@ func (a *Arena) SetMaxPages(n int) { a.maxPages = min(n, maxPages) }
 
 func (a *Arena) heldPages() int { return len(a.pages) - len(a.spare) }
 
-// Utilization returns the used fraction of the arena's Capacity. A fragmented arena runs out of pages before its records
-// reach Capacity, so the fraction of pages in use is returned if that is higher.
+// Utilization returns the used fraction of the arena's Capacity. A fragmented arena runs out of pages before its
+// records reach Capacity, so the fraction of pages in use is returned if that is higher.
 func (a *Arena) Utilization() float64 {
 	records := float64(a.used-a.largeUsed) / float64(Capacity) * float64(maxPages) / float64(a.maxPages)
 	pages := float64(a.heldPages()) / float64(a.maxPages-a.maxPages/16)

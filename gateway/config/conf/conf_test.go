@@ -17,14 +17,14 @@ func write(t *testing.T, path, text string) {
 func TestErrorsNameTheLine(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for text, want := range map[string]string{
-		"# it's fine\nport '1": "a.conf:2: the quotes",
+		"# it's fine\nport '1": "a.conf:2: unbalanced quotes",
 		"include a.conf":       "a.conf:1: include: more than",
 		"dir x\ninclude b":     "a.conf:2: include: open x/b",
-		"include":              "a.conf:1: include: give one",
+		"include":              "a.conf:1: include: expected exactly one",
 	} {
 		write(t, "a.conf", text)
 		if _, err := Read("a.conf"); err == nil || !strings.HasPrefix(err.Error(), want) {
-			t.Errorf("%q: %v, want %s", text, err, want)
+			t.Errorf("%q: got error %v, want prefix %s", text, err, want)
 		}
 	}
 }
@@ -39,13 +39,13 @@ func TestRewrite(t *testing.T) {
 		for _, text := range []string{before, want} {
 			write(t, "a.conf", text)
 			if got, err := Rewrite("a.conf", changes); got != want {
-				t.Errorf("%q becomes %q, %v; want %q", text, got, err, want)
+				t.Errorf("rewriting %q: got %q, %v; want %q", text, got, err, want)
 			}
 		}
 	}
 }
 
-// FuzzFormat: no value can end its line, or become another one.
+// FuzzFormat checks that any value is written as a single line and is parsed back unchanged.
 func FuzzFormat(f *testing.F) {
 	for _, word := range []string{"", `a\`, `\x41 `, "a\nloadmodule x", "\x00\xff'\"", "#", "\u0085"} {
 		f.Add(word)
@@ -53,7 +53,7 @@ func FuzzFormat(f *testing.F) {
 	f.Fuzz(func(t *testing.T, word string) {
 		line := formatLine("name", []string{word})
 		if d, _ := parseLine(line); strings.Count(line, "\n") != 1 || !slices.Equal(d.Args, []string{word}) {
-			t.Errorf("%q is written as %q", word, line)
+			t.Errorf("%q was written as %q", word, line)
 		}
 	})
 }

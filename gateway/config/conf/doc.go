@@ -1,3 +1,3 @@
-// Package conf reads and rewrites files in the format of redis.conf. It knows the syntax, and of the directives only those
-// that change how a file is read: include, dir, and those whose lines add up.
+// Package conf reads and rewrites files in the redis.conf format. It understands the syntax, but interprets only the
+// directives that affect how a file is read: include, dir, and those whose lines accumulate.
 package conf

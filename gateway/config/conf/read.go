@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// maxFile bounds the bytes of one file.
+	// maxFileBytes limits the size of one file.
 	maxFileBytes = 16 << 20
-	// maxFiles bounds the files that are read for one, so that a circle of includes ends.
+	// maxFiles limits the number of included files, so that an include cycle terminates.
 	maxFiles = 1000
 )
 
@@ -23,17 +23,18 @@ type Directive struct {
 	Name string // in lower case
 	Args []string
 	File string
-	Line int // from 1
+	Line int // starting at 1
 }
 
-// Value returns the arguments as CONFIG SET takes them.
+// Value returns the arguments joined by spaces, the form that CONFIG SET accepts.
 func (d *Directive) Value() string { return strings.Join(d.Args, " ") }
 
-// Where returns "file:line".
+// Location returns the directive's position as "file:line".
 func (d *Directive) Location() string { return fmt.Sprintf("%s:%d", d.File, d.Line) }
 
-// Read returns the directives of a file, with those of included files in the place of each include. A line of save or of
-// client-output-buffer-limit has the arguments of those before it, too: so the last one says all. Errors name file and line.
+// Read returns the directives in a file, with each include replaced by the directives of the included files. The
+// arguments of save and client-output-buffer-limit accumulate across lines, so the last such directive holds the
+// complete value. Errors include the file name and line number.
 func Read(path string) ([]Directive, error) {
 	text, err := readFile(path)
 	if err != nil {
@@ -48,8 +49,8 @@ func Read(path string) ([]Directive, error) {
 
 type reader struct {
 	directives  []Directive
-	accumulated map[string][]string // the arguments so far of directives that add up
-	dir         string              // as in Redis, later includes are relative to a dir
+	accumulated map[string][]string // arguments so far of each directive that accumulates
+	dir         string              // as in Redis, includes are relative to the preceding dir directive
 	files       int
 }
 
@@ -61,19 +62,19 @@ func readFile(path string) (string, error) {
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if len(text) > maxFileBytes {
-		return "", fmt.Errorf("%s has more than %d MiB, so it is no configuration file", path, maxFileBytes>>20)
+		return "", fmt.Errorf("%s is larger than the %d MiB limit for configuration files", path, maxFileBytes>>20)
 	}
 	return string(text), err
 }
 
-// parse reads a line. Comments and empty lines have no name.
+// parseLine parses one line. For a comment or empty line, it returns a directive without a name.
 func parseLine(line string) (d Directive, err error) {
 	if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 		return d, nil
 	}
 	all, ok := argbuf.Split(line)
 	if !ok {
-		return d, errors.New("the quotes are not balanced")
+		return d, errors.New("unbalanced quotes")
 	}
 	return Directive{Name: strings.ToLower(all[0]), Args: all[1:]}, nil
 }
@@ -114,10 +115,10 @@ func (r *reader) resolve(path string) string {
 	return filepath.Join(r.dir, path)
 }
 
-// include reads a file, or those that match a pattern in the order of their names.
+// include reads an included file, or all files that match a pattern, in name order.
 func (r *reader) include(d *Directive) (err error) {
 	if len(d.Args) != 1 {
-		return fmt.Errorf("%s: include: give one file or pattern", d.Location())
+		return fmt.Errorf("%s: include: expected exactly one file or pattern", d.Location())
 	}
 	paths := []string{r.resolve(d.Args[0])}
 	if strings.ContainsAny(d.Args[0], "*?[") {
@@ -127,7 +128,7 @@ func (r *reader) include(d *Directive) (err error) {
 	}
 	for _, path := range paths {
 		if r.files++; r.files > maxFiles {
-			return fmt.Errorf("%s: include: more than %d files; perhaps one includes itself", d.Location(), maxFiles)
+			return fmt.Errorf("%s: include: more than %d files; check whether a file includes itself", d.Location(), maxFiles)
 		}
 		text, err := readFile(path)
 		if err != nil {

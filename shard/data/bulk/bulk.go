@@ -1,9 +1,9 @@
 package bulk
 
-// piece is how many bytes are copied at once.
+// chunkSize is the number of bytes copied at a time.
 const chunkSize = 1 << 20
 
-// Append is append.
+// Append is like the built-in append, but copies large slices in chunks.
 func Append(dst, src []byte) []byte {
 	if len(dst)+len(src) > chunkSize {
 		return appendLarge(dst, src)
@@ -11,7 +11,8 @@ func Append(dst, src []byte) []byte {
 	return append(dst, src...)
 }
 
-// appendLarge leaves room for a piece more, so that a few bytes behind a large value do not make it move again.
+// appendLarge reserves at least one extra chunk when it grows dst, so that appending a few bytes after a large value
+// does not reallocate it again.
 func appendLarge(dst, src []byte) []byte {
 	n := len(dst) + len(src)
 	if n > cap(dst) {
@@ -23,7 +24,7 @@ func appendLarge(dst, src []byte) []byte {
 	return dst[:n]
 }
 
-// Copy is copy for bytes that do not overlap.
+// Copy is like the built-in copy, but copies large slices in chunks. dst and src must not overlap.
 func Copy(dst, src []byte) {
 	for min(len(dst), len(src)) > chunkSize {
 		copyChunk(dst, src)
@@ -32,7 +33,7 @@ func Copy(dst, src []byte) {
 	copy(dst, src)
 }
 
-// copyPiece is a function of its own, as the runtime can stop a goroutine where one begins.
+// copyChunk must not be inlined, because the function call gives the runtime a preemption point.
 //
 //go:noinline
 func copyChunk(dst, src []byte) { copy(dst[:chunkSize], src) }

@@ -14,7 +14,7 @@ func TestAppendMatchesBuiltin(t *testing.T) {
 			want := all[:first+second]
 			got := Append(bytes.Clone(all[:first]), want[first:])
 			if !bytes.Equal(got, want) || !bytes.Equal(Append(got[:first], want[first:]), want) {
-				t.Errorf("%d bytes behind %d", second, first)
+				t.Errorf("wrong result when appending %d bytes to %d", second, first)
 			}
 		}
 	}

@@ -1,6 +1,6 @@
-// Package bulk copies bytes that may be hundreds of megabytes.
+// Package bulk copies byte slices that may be hundreds of megabytes long.
 //
-// Go cannot stop a goroutine inside one copy, and a collection stops all others while it waits for that one. A copy of
-// 256 MB into fresh memory takes a second on a virtual machine, and a node that stands still for two loses its lease. So
-// large copies are made in pieces.
+// Go cannot preempt a goroutine during a single copy, and a garbage collection keeps all other goroutines stopped while
+// it waits for that one. Copying 256 MB into fresh memory takes a second on a virtual machine, and a node that pauses
+// for two seconds loses its lease. Large copies are therefore made in chunks.
 package bulk

@@ -1,4 +1,5 @@
-// Package geohash does the mathematics of places on the Earth: 52-bit geohashes, which sorted sets hold as scores, distances,
-// and the ranges of hashes that cover a circle or a box. Longitudes and latitudes are in degrees, lengths in metres; the bits
-// of the latitude are the even ones. Figures are computed in Redis's order, so that they are the same.
+// Package geohash implements geospatial arithmetic: 52-bit geohashes, which sorted sets store as scores, great-circle
+// distances, and the geohash ranges that cover a circle or a box. Coordinates are in degrees and lengths in meters. The
+// latitude occupies the even bits of a hash. Floating-point operations are performed in the same order as in Redis, so
+// that the results are identical.
 package geohash

@@ -2,8 +2,10 @@ package geohash
 
 import "math"
 
-// ExactDistance is Distance with the sines of the C library that Redis uses, which are right to the last digit but for
-// one in a thousand; of package math's every other distance is off by one there. It takes about a microsecond, and is for distances that are stored with all their digits.
+// ExactDistance is like Distance, but matches the precision of the C library that Redis uses. That library's
+// trigonometric functions are correct to the last digit in all but about one case in a thousand, whereas with package
+// math about half of all distances are off by one in the last digit. ExactDistance takes about a microsecond, and is
+// used for distances that are stored at full precision.
 func ExactDistance(a, b Point) float64 {
 	v := sin((b.Lon*degree - a.Lon*degree) / 2).hi
 	if v == 0 {
@@ -14,7 +16,7 @@ func ExactDistance(a, b Point) float64 {
 	return 2 * earthRadius * asin(math.Sqrt(float64(u*u)+float64(cos(lat1).hi*cos(lat2).hi*v*v)))
 }
 
-// double2 is a number as the sum of two: hi is the nearest float64, lo the rest.
+// doubleDouble represents a number as the sum of two float64 values: hi is the nearest float64 and lo is the remainder.
 type doubleDouble struct{ hi, lo float64 }
 
 func (a doubleDouble) add(b doubleDouble) doubleDouble {
@@ -34,17 +36,17 @@ func (a doubleDouble) div(n float64) doubleDouble {
 	return normalize(q, (math.FMA(-q, n, a.hi)+a.lo)/n)
 }
 
-// normal adds lo to the greater hi.
+// normalize returns hi+lo as a doubleDouble. hi must have the larger magnitude.
 func normalize(hi, lo float64) doubleDouble {
 	s := hi + lo
 	return doubleDouble{s, lo - (s - hi)}
 }
 
-// sin and cos take at most half a turn.
+// sin and cos require |x| ≤ π.
 func sin(x float64) doubleDouble { return series(doubleDouble{x, 0}, x, 1) }
 func cos(x float64) doubleDouble { return series(doubleDouble{1, 0}, x, 0) }
 
-// series adds up the Taylor series of which term is the first, with the power n of x.
+// series sums the Taylor series whose first term is term, which contains x to the power n.
 func series(term doubleDouble, x, n float64) doubleDouble {
 	const negligible = 1e-33
 	square := doubleDouble{x, 0}.mul(doubleDouble{x, 0})
@@ -57,7 +59,7 @@ func series(term doubleDouble, x, n float64) doubleDouble {
 	return sum
 }
 
-// asin improves what package math says by a step of Newton's method.
+// asin refines math.Asin with one step of Newton's method.
 func asin(x float64) float64 {
 	y := math.Asin(x)
 	if x >= 1 {

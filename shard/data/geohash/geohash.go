@@ -1,26 +1,26 @@
 package geohash
 
-// The places that have a hash. The poles have none, as in web maps.
+// The limits of the coordinates that can be encoded. As in Web Mercator maps, the poles are excluded.
 const (
 	MaxLongitude = 180.0
 	MaxLatitude  = 85.05112878
 )
 
-// fullSteps is the number of bits of each coordinate in a score.
+// fullSteps is the number of bits per coordinate in a score.
 const fullSteps = 26
 
-// Point is a place.
+// Point is a geographic position in degrees.
 type Point struct{ Lon, Lat float64 }
 
-// Valid tells whether the place has a hash.
+// Valid reports whether p is within the range that can be encoded.
 func (p Point) Valid() bool {
 	return p.Lon >= -MaxLongitude && p.Lon <= MaxLongitude && p.Lat >= -MaxLatitude && p.Lat <= MaxLatitude
 }
 
-// Encode returns the score of a valid place.
+// Encode returns the score for p, which must be valid.
 func Encode(p Point) float64 { return float64(encode(p, MaxLatitude, fullSteps).bits) }
 
-// Decode returns the middle of the cell that a score names, whatever the score is.
+// Decode returns the center of the cell that a score identifies. It accepts any score.
 func Decode(score float64) Point {
 	a := cell{bits: uint64(score), steps: fullSteps}.area()
 	return Point{
@@ -29,7 +29,7 @@ func Decode(score float64) Point {
 	}
 }
 
-// String returns the place's standard geohash, whose last of 11 letters is always 0.
+// String returns the standard 11-character geohash of p. The last character is always 0.
 func (p Point) String() string {
 	const letters = "0123456789bcdefghjkmnpqrstuvwxyz"
 	bits := encode(p, 90, fullSteps).bits
@@ -41,7 +41,7 @@ func (p Point) String() string {
 	return string(text[:])
 }
 
-// cell is a rectangle of the grid whose lines halve the map steps times in both directions.
+// cell is a rectangle in the grid that results from halving the map steps times in each direction.
 type cell struct {
 	bits  uint64
 	steps int
@@ -53,17 +53,18 @@ func encode(p Point, maxLatitude float64, steps int) cell {
 	return cell{spread(uint32(lat)) | spread(uint32(lon))<<1, steps}
 }
 
-// area is what a cell covers.
+// area is the range of coordinates that a cell covers.
 type area struct{ south, north, west, east float64 }
 
 func (c cell) area() area {
 	lat, lon := gather(c.bits), gather(c.bits>>1)
-	part := 1 / float64(uint64(1)<<c.steps) // exact, so to multiply by it is to divide
+	part := 1 / float64(uint64(1)<<c.steps) // a power of two, so multiplying by it is an exact division
 	at := func(i uint32, limit float64) float64 { return -limit + float64(float64(i)*part*(2*limit)) }
 	return area{at(lat, MaxLatitude), at(lat+1, MaxLatitude), at(lon, MaxLongitude), at(lon+1, MaxLongitude)}
 }
 
-// move returns the cell so many columns east and rows north, around the edges of the map.
+// move returns the cell that is the given number of columns east and rows north of c, wrapping around the edges of the
+// map.
 func (c cell) move(east, north int) cell {
 	mask := uint32(1)<<c.steps - 1
 	lat, lon := gather(c.bits), gather(c.bits>>1)
@@ -76,13 +77,13 @@ func (c cell) move(east, north int) cell {
 	return cell{spread(lat) | spread(lon)<<1, c.steps}
 }
 
-// scores returns the scores in the cell, from min up to but without max.
+// scores returns the range [min, max) of scores in the cell.
 func (c cell) scores() (min, max float64) {
 	shift := 2 * (fullSteps - c.steps)
 	return float64(c.bits << shift), float64((c.bits + 1) << shift)
 }
 
-// spread puts the bits of v at the even places.
+// spread moves the bits of v to the even bit positions.
 func spread(v uint32) uint64 {
 	x := uint64(v)
 	x = (x | x<<16) & 0x0000ffff0000ffff
@@ -92,7 +93,7 @@ func spread(v uint32) uint64 {
 	return (x | x<<1) & 0x5555555555555555
 }
 
-// gather undoes spread, and ignores the odd places.
+// gather is the inverse of spread. It ignores the odd bits.
 func gather(x uint64) uint32 {
 	x &= 0x5555555555555555
 	x = (x | x>>1) & 0x3333333333333333

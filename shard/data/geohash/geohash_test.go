@@ -14,7 +14,7 @@ func drawPoint(t *rapid.T, name string) Point {
 	}
 }
 
-// TestDecodeIsNear: a place and the one that its score names are in one cell, which is less than a metre wide.
+// TestRoundTripPrecision verifies that a point and its decoded score lie in the same cell, less than a meter apart.
 func TestRoundTripPrecision(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		p := drawPoint(rt, "place")
@@ -28,10 +28,11 @@ func TestRoundTripPrecision(t *testing.T) {
 	})
 }
 
-// TestRangesCover: a place that a shape covers is in exactly one of the ranges, and there are at most nine.
+// TestRangesCover verifies that a shape has at most nine ranges and that each point in the shape falls in exactly one
+// of them.
 func TestRangesCover(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		// Near the poles, and over the edge of the map, Redis's nine cells do not cover everything either.
+		// Avoid the poles and the edges of the map, where the nine cells do not cover the whole shape in Redis either.
 		s := Shape{Center: Point{rapid.Float64Range(-90, 90).Draw(rt, "longitude"), rapid.Float64Range(-60, 60).Draw(rt, "latitude")}}
 		reach := rapid.Float64Range(1, 1_000_000).Draw(rt, "reach")
 		s.Radius = reach
@@ -58,23 +59,24 @@ func TestRangesCover(t *testing.T) {
 	})
 }
 
-// TestExactDistance: the exact distance is the other but for the last digits.
+// TestExactDistance verifies that Distance and ExactDistance differ only in the last digits.
 func TestExactDistance(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		a, b := drawPoint(rt, "a"), drawPoint(rt, "b")
 		if d, exact := Distance(a, b), ExactDistance(a, b); math.Abs(d-exact) > 1e-6+1e-9*d {
-			rt.Fatalf("from %v to %v: %.17g, exactly %.17g", a, b, d, exact)
+			rt.Fatalf("from %v to %v: Distance is %.17g, ExactDistance is %.17g", a, b, d, exact)
 		}
 	})
 }
 
-// TestForged: sorted sets may have any scores, and searches any lengths.
+// TestExtremeInputs verifies that extreme values are handled safely, because a sorted set can hold any score and a
+// search can use any size.
 func TestExtremeInputs(t *testing.T) {
 	odd := []float64{math.Inf(1), math.Inf(-1), -1, 0, 1e300, 5e-324, 1 << 52, math.MaxFloat64}
 	for _, a := range odd {
 		p := Decode(a)
 		if !p.Valid() {
-			t.Errorf("the score %g names %v", a, p)
+			t.Errorf("score %g decodes to invalid point %v", a, p)
 		}
 		for _, b := range odd {
 			for _, s := range []Shape{{Center: p, Radius: math.Abs(b)}, {Center: p, Box: true, Width: math.Abs(b), Height: math.Abs(a)}} {

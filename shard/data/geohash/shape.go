@@ -4,12 +4,12 @@ import "math"
 
 const (
 	earthRadius    = 6372797.560856
-	mercatorMax    = 20037726.37 // half the Earth's girth on the map
+	mercatorMax    = 20037726.37 // half the Earth's circumference in the Mercator projection
 	degree         = math.Pi / 180
-	roundingMargin = 1e-9 // is more than all roundings of a distance together, as a part of it
+	roundingMargin = 1e-9 // upper bound on the relative rounding error of a distance
 )
 
-// Distance returns the length of the great circle between two places.
+// Distance returns the great-circle distance between two points in meters.
 func Distance(a, b Point) float64 {
 	v := math.Sin((b.Lon*degree - a.Lon*degree) / 2)
 	if v == 0 {
@@ -24,7 +24,7 @@ func latDistance(a, b float64) float64 {
 	return earthRadius * math.Abs(float64(b*degree)-float64(a*degree))
 }
 
-// Shape is what a search covers: a circle, or with Box a rectangle.
+// Shape is a search area: a circle or, if Box is set, a rectangle. Lengths are in meters.
 type Shape struct {
 	Center        Point
 	Radius        float64
@@ -32,15 +32,15 @@ type Shape struct {
 	Width, Height float64
 }
 
-// Ruler measures how far places are from a shape's center.
+// Ruler measures the distance of points from a shape's center.
 type Ruler struct {
 	s            *Shape
-	lon, lat     float64 // of the center, in radians
-	cos          float64 // of its latitude
-	maxHaversine float64 // the haversine of the radius, and a bit more
+	lon, lat     float64 // the center, in radians
+	cos          float64 // cosine of the center's latitude
+	maxHaversine float64 // haversine of the radius, plus a rounding margin
 }
 
-// Ruler returns a ruler, for as long as the shape stays as it is.
+// Ruler returns a Ruler for the shape. It is valid until the shape is modified.
 func (s *Shape) Ruler() Ruler {
 	r := Ruler{s: s, lon: s.Center.Lon * degree, lat: s.Center.Lat * degree, maxHaversine: math.Inf(1)}
 	r.cos = math.Cos(r.lat)
@@ -50,7 +50,7 @@ func (s *Shape) Ruler() Ruler {
 	return r
 }
 
-// Distance returns how far p is from the center. ok is false if the shape does not cover p.
+// Distance returns the distance from the center to p. ok is false if p is outside the shape.
 func (r *Ruler) Distance(p Point) (d float64, ok bool) {
 	s := r.s
 	if s.Box {
@@ -60,7 +60,7 @@ func (r *Ruler) Distance(p Point) (d float64, ok bool) {
 		return Distance(s.Center, p), true
 	}
 	if latDistance(s.Center.Lat, p.Lat) > s.Radius*(1+roundingMargin) {
-		return 0, false // which costs far less to find out than the distance
+		return 0, false // much cheaper than computing the distance
 	}
 	v := math.Sin((p.Lon*degree - r.lon) / 2)
 	if v == 0 {
@@ -77,7 +77,7 @@ func (r *Ruler) Distance(p Point) (d float64, ok bool) {
 	return d, d <= s.Radius
 }
 
-// bounds returns the rectangle of degrees around the shape.
+// bounds returns the shape's bounding box in degrees.
 func (s *Shape) bounds() area {
 	height, width := s.Radius, s.Radius
 	if s.Box {
@@ -92,7 +92,7 @@ func (s *Shape) bounds() area {
 	return area{s.Center.Lat - lat, s.Center.Lat + lat, s.Center.Lon - lon, s.Center.Lon + lon}
 }
 
-// steps returns how fine the grid may be of which nine cells cover the shape.
+// steps returns the finest grid resolution at which nine cells cover the shape.
 func (s *Shape) steps() int {
 	reach := s.Radius
 	if s.Box {
@@ -113,11 +113,11 @@ func (s *Shape) steps() int {
 	return min(max(n, 1), fullSteps)
 }
 
-// around are the cells that are searched, in this order: columns east and rows north of the center's.
+// neighbors lists the cells to search, in order, as (east, north) offsets from the center cell.
 var neighbors = [9][2]int{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}
 
-// Ranges calls f with ranges of scores, without their upper ends, that together have all places which the shape covers. It
-// ends early if f returns false.
+// Ranges calls f with half-open score ranges that together contain every point in the shape. It stops early if f
+// returns false.
 func (s *Shape) Ranges(f func(min, max float64) bool) {
 	b, steps := s.bounds(), s.steps()
 	center := encode(s.Center, MaxLatitude, steps)
@@ -133,11 +133,11 @@ func (s *Shape) Ranges(f func(min, max float64) bool) {
 		east, north := to[0], to[1]
 		if steps >= 2 && (north < 0 && a.south < b.south || north > 0 && a.north > b.north ||
 			east < 0 && a.west < b.west || east > 0 && a.east > b.east) {
-			continue // the shape does not reach so far
+			continue // the shape does not extend into this cell
 		}
 		cells[i] = center.move(east, north)
 		if last > 0 && cells[i] == cells[last] {
-			continue // a coarse grid has the same cell on both sides
+			continue // in a coarse grid, both neighbors can be the same cell
 		}
 		if !f(cells[i].scores()) {
 			return

@@ -17,9 +17,9 @@ type segment struct {
 }
 
 const (
-	// segmentSteps is the fixed cost of looking at a segment.
+	// segmentSteps is the fixed cost of examining a segment.
 	segmentSteps = 2
-	// literalBytesPerStep is how many bytes of a literal segment are compared in one step.
+	// literalBytesPerStep is the number of bytes of a literal segment that are compared in one step.
 	literalBytesPerStep = 64
 )
 

@@ -70,8 +70,7 @@ func skipStars(pattern []byte, p int) int {
 	return p
 }
 
-// matchOne matches c against the element at p, which is no star, and returns
-// where the next element starts.
+// matchOne matches c against the element at p, which must not be a star, and returns the start of the next element.
 func matchOne(pattern []byte, p int, c byte, nocase bool) (next int, ok bool) {
 	switch pattern[p] {
 	case '?':
@@ -86,7 +85,7 @@ func matchOne(pattern []byte, p int, c byte, nocase bool) (next int, ok bool) {
 	return p + 1, equal(pattern[p], c, nocase)
 }
 
-// matchClass matches c against the class whose inside starts at p.
+// matchClass matches c against the class whose contents start at p.
 func matchClass(pattern []byte, p int, c byte, nocase bool) (next int, ok bool) {
 	not := p < len(pattern) && pattern[p] == '^'
 	if not {
@@ -105,12 +104,12 @@ func matchClass(pattern []byte, p int, c byte, nocase bool) (next int, ok bool) 
 			match = match || equal(pattern[p], c, nocase)
 		}
 	}
-	// An unterminated class has consumed the pattern; p stays within it.
+	// An unterminated class consumes the rest of the pattern, so the result is clamped to its length.
 	return min(p+1, len(pattern)), match != not
 }
 
-// inRange compares as Redis does: as signed bytes, ends in either order, and
-// folded only after they were ordered.
+// inRange reports whether c is in a range, with the semantics of Redis: bytes are signed, the ends may be in either
+// order, and case is folded only after the ends have been ordered.
 func inRange(from, to, c byte, nocase bool) bool {
 	if int8(from) > int8(to) {
 		from, to = to, from
@@ -132,9 +131,8 @@ func lower(c byte) byte {
 	return c
 }
 
-// LiteralPrefix returns the bytes that every match must start with (compared
-// byte for byte, so without nocase), a part of pattern. exact reports that
-// pattern has no special byte at all: it matches only itself.
+// LiteralPrefix returns the prefix of pattern that every case-sensitive match must start with. exact reports whether
+// pattern has no special bytes at all, and therefore matches only itself.
 func LiteralPrefix(pattern []byte) (prefix []byte, exact bool) {
 	for i, c := range pattern {
 		switch c {
@@ -145,12 +143,12 @@ func LiteralPrefix(pattern []byte) (prefix []byte, exact bool) {
 	return pattern, true
 }
 
-// MaxSegment is the most bytes that the segment after a star may have. The classes and repeated stars of a pattern may
-// have as many together.
+// MaxSegment is the maximum length in bytes of a segment that follows a star. It also limits the combined length of a
+// pattern's classes and repeated stars.
 const MaxSegment = 512
 
-// TooComplex reports whether the pattern exceeds MaxSegment. Commands refuse such patterns, because matching all others
-// takes time linear in the length of the string, however long the pattern is.
+// TooComplex reports whether the pattern exceeds MaxSegment. Commands reject such patterns. Any other pattern, however
+// long, is matched in time linear in the length of the string.
 func TooComplex(pattern []byte) bool {
 	if len(pattern) <= MaxSegment {
 		return false

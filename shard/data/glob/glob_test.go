@@ -17,7 +17,7 @@ func TestMatch(t *testing.T) {
 	}{
 		{"", "", false, true},
 		{"", "a", false, false},
-		{"*", "", false, false}, // redis: nothing is tried against an empty string
+		{"*", "", false, false}, // Redis does not try a pattern against an empty string
 		{"**", "", false, false},
 		{"*", "a", false, true},
 		{"a*", "a", false, true},
@@ -47,14 +47,14 @@ func TestMatch(t *testing.T) {
 		{"[]", "]", false, false},
 		{"[]a]", "a]", false, false},
 		{"[^]", "x", false, true},
-		{"[a-]", "]", false, true}, // a range from a down to ], without an end
+		{"[a-]", "]", false, true}, // an unterminated class with the range from ] to a
 		{"[a-]", "_", false, true},
 		{"[a-]", "-", false, false},
 		{"[-a]", "-", false, true},
 		{"[a-", "-", false, true},
 		{`[\]]`, "]", false, true},
 		{`[\`, `\`, false, true},
-		{`[\A]`, "a", true, false}, // an escaped byte keeps its case
+		{`[\A]`, "a", true, false}, // escaped bytes are not case-folded
 		{`[A]`, "a", true, true},
 		{`\A`, "a", true, true},
 		{"[A-C]", "b", true, true},
@@ -62,7 +62,7 @@ func TestMatch(t *testing.T) {
 		{"HeLLo", "hEllO", true, true},
 		{"HeLLo", "hEllO", false, false},
 		{"[\x80-\xff]", "\x90", false, true},
-		{"[a-\xff]", "b", false, false}, // signed: \xff is below a
+		{"[a-\xff]", "b", false, false}, // bytes compare as signed, so \xff is below a
 		{"[a-\xff]", "A", false, true},
 		{"a\x00b", "a\x00b", false, true},
 	} {
@@ -72,13 +72,13 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// The direct comparison would need billions of steps for each of these patterns.
+// TestLongSegmentsStayCheap uses patterns for which a naive search would need billions of steps.
 func TestLongSegmentsStayCheap(t *testing.T) {
 	s := bytes.Repeat([]byte("a"), 4<<20)
 	for _, segment := range []string{strings.Repeat("a", 500), strings.Repeat("a?", 250), strings.Repeat("[^b]", 125)} {
 		for _, pattern := range []string{"*" + segment + "b", "*" + segment + "b*"} {
 			if Match([]byte(pattern), s, false) || !Match([]byte(pattern), append(s[:1000:1000], 'b'), false) {
-				t.Errorf("wrong answer for %.20q", pattern)
+				t.Errorf("wrong result for %.20q", pattern)
 			}
 		}
 	}
@@ -123,12 +123,12 @@ func TestTooComplex(t *testing.T) {
 		strings.Repeat("[abc]", 103): true, strings.Repeat("***a", 257): true,
 	} {
 		if TooComplex([]byte(pattern)) != want {
-			t.Errorf("TooComplex(%.20q) is not %v", pattern, want)
+			t.Errorf("TooComplex(%.20q): want %v", pattern, want)
 		}
 	}
 }
 
-// Both would take longer than the universe with a retry per star.
+// TestManyStarsStayCheap uses patterns that would take exponential time if every star backtracked.
 func TestManyStarsStayCheap(t *testing.T) {
 	s := bytes.Repeat([]byte("a"), 5_000)
 	if Match([]byte(strings.Repeat("a*", 500)+"b"), s, false) {
@@ -139,8 +139,8 @@ func TestManyStarsStayCheap(t *testing.T) {
 	}
 }
 
-// backtrack is the definition: a star is tried against every split. Redis takes
-// at least one byte to look at before it tries anything, hence the first line.
+// backtrack is the reference implementation, which tries each star against every split. The empty string is a special
+// case because Redis needs at least one byte of input before it tries a pattern.
 func backtrack(p, s []byte, nocase bool) bool {
 	if len(s) == 0 {
 		return len(p) == 0
@@ -206,7 +206,7 @@ func TestLiteralPrefixAgreesWithMatch(t *testing.T) {
 	})
 }
 
-// oddPatterns draws patterns dense in special bytes.
+// oddPatterns generates patterns with many special characters.
 func oddPatterns() *rapid.Generator[string] {
 	return rapid.OneOf(
 		rapid.StringMatching(`[abcAZ*?\[\]^\-\\]{1,10}`),
@@ -237,10 +237,10 @@ func TestMatchAgainstRedisKeys(t *testing.T) {
 		for _, p := range patterns {
 			got := matching(keys, p, false)
 			if p == "*" {
-				got = slices.Sorted(slices.Values(keys)) // KEYS takes a lone star as "all"
+				got = slices.Sorted(slices.Values(keys)) // KEYS treats a lone star as matching every key
 			}
 			if want := slices.Sorted(slices.Values(o.reply())); !slices.Equal(got, want) {
-				t.Errorf("%q matches %q, redis %q", p, got, want)
+				t.Errorf("%q matches %q, but in Redis it matches %q", p, got, want)
 			}
 		}
 	}
@@ -255,7 +255,7 @@ func TestMatchNoCaseAgainstRedisCommandList(t *testing.T) {
 		p := gen.Example(seed)
 		o.send([]string{"COMMAND", "LIST", "FILTERBY", "PATTERN", p})
 		if got, want := matching(names, p, true), slices.Sorted(slices.Values(o.reply())); !slices.Equal(got, want) {
-			t.Errorf("%q matches %q, redis %q", p, got, want)
+			t.Errorf("%q matches %q, but in Redis it matches %q", p, got, want)
 		}
 	}
 }
@@ -275,7 +275,7 @@ func FuzzMatch(f *testing.F) {
 		f.Add([]byte(p), []byte("abc"), false)
 	}
 	f.Fuzz(func(t *testing.T, p, s []byte, nocase bool) {
-		if len(p) > 24 || len(s) > 12 { // the definition is exponential
+		if len(p) > 24 || len(s) > 12 { // backtrack takes exponential time
 			Match(p, s, nocase)
 			return
 		}

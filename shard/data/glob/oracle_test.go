@@ -15,21 +15,21 @@ import (
 	"time"
 )
 
-// oracle is a live redis-server on a unix socket, spoken to in RESP2.
+// oracle is a RESP2 connection to a real redis-server over a Unix socket.
 type oracle struct {
 	t    *testing.T
 	conn net.Conn
 	r    *bufio.Reader
 }
 
-// startOracle starts redis-server, or skips; TROUPE_REQUIRE_REDIS=1 turns the
-// skip into a failure.
+// startOracle starts redis-server, or skips the test if it is not installed. With TROUPE_REQUIRE_REDIS=1, the test
+// fails instead.
 func startOracle(t *testing.T) *oracle {
 	t.Helper()
 	bin, err := exec.LookPath("redis-server")
 	if err != nil {
 		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("redis-server is required and not installed")
+			t.Fatal("redis-server is required but not installed")
 		}
 		t.Skip("redis-server is not installed")
 	}
@@ -58,7 +58,7 @@ func startOracle(t *testing.T) *oracle {
 	return nil
 }
 
-// send writes commands in one pipeline; read their replies with reply.
+// send pipelines the commands. Call reply once for each of them.
 func (o *oracle) send(cmds ...[]string) {
 	var b bytes.Buffer
 	for _, args := range cmds {
@@ -72,7 +72,7 @@ func (o *oracle) send(cmds ...[]string) {
 	}
 }
 
-// reply reads one reply: the elements of an array, or a scalar alone.
+// reply reads one reply and returns the elements of an array, or a scalar as the only element.
 func (o *oracle) reply() []string {
 	line, err := o.r.ReadString('\n')
 	if err != nil {

@@ -2,8 +2,8 @@ package glob
 
 import "math/bits"
 
-// directSteps is how many bytes of a segment search may read, plus two for each position, before it switches to
-// shiftAnd. It is about the cost of building that function's table.
+// directSteps is the number of segment bytes that search may read, plus two per position, before it switches to
+// shiftAnd. It approximates the cost of building the table for shiftAnd.
 const directSteps = 256
 
 // search returns the end of the leftmost match in s of a segment that has n elements, or -1 if there is none.
@@ -24,8 +24,8 @@ func search(segment []byte, n int, s []byte, nocase bool) (end int) {
 	return -1
 }
 
-// shiftAnd is search by the bit-parallel Shift-And algorithm, for at most MaxSegment elements. Bit j of the state is set
-// if the first j+1 elements match the bytes that were read last.
+// shiftAnd implements search with the bit-parallel Shift-And algorithm, for at most MaxSegment elements. Bit j of the
+// state is set if the first j+1 elements match the most recently read bytes.
 func shiftAnd(segment []byte, n int, s []byte, nocase bool) (end int) {
 	// Bit j of masks[c] is set if element j matches c. The table first records only where the answer differs from that
 	// for c-1, so that a wide class costs no more than a single byte.
@@ -61,7 +61,7 @@ func shiftAnd(segment []byte, n int, s []byte, nocase bool) (end int) {
 	return -1
 }
 
-// byteSet has one bit for each value of a byte.
+// byteSet is a bit set of byte values.
 type byteSet [4]uint64
 
 // add adds the bytes in a range, which is empty if from is greater than to.
@@ -71,7 +71,7 @@ func (s *byteSet) add(from, to int) {
 	}
 }
 
-// addRange adds the range of inRange. With nocase it adds only the lower case of letters.
+// addRange adds the bytes that inRange accepts. With nocase, letters are added only in lower case.
 func (s *byteSet) addRange(from, to byte, nocase bool) {
 	if int8(from) > int8(to) {
 		from, to = to, from

@@ -10,7 +10,7 @@ func Register(h []byte, index int) uint8 {
 	return v & 63
 }
 
-// BytesOf returns which bytes of a dense sketch hold a register.
+// RegisterBytes returns the byte range [from, to) of a dense sketch that holds the given register.
 func RegisterBytes(index int) (from, to int) {
 	from = headerSize + index*6/8
 	if index*6%8 > 2 {
@@ -19,7 +19,7 @@ func RegisterBytes(index int) (from, to int) {
 	return from, from + 1
 }
 
-// SetRegister changes a register of a dense sketch.
+// SetRegister sets a register of a dense sketch.
 func SetRegister(h []byte, index int, value uint8) {
 	at, shift := headerSize+index*6/8, index*6%8
 	h[at] = h[at]&^(63<<shift) | value<<shift
@@ -28,7 +28,8 @@ func SetRegister(h []byte, index int, value uint8) {
 	}
 }
 
-// ToDense returns a dense sketch with the registers and the kept count of h, h itself if it is dense.
+// ToDense returns a dense sketch with the same registers and cached count as h. If h is already dense, it returns h
+// itself.
 func ToDense(h []byte) ([]byte, error) {
 	if IsDense(h) {
 		return h, nil

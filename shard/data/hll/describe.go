@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Describe returns the runs of a sparse sketch as PFDEBUG DECODE names them: "z:n" and "Z:n" are n registers that are 0,
-// "v:x,n" are n that are x.
+// Describe formats the runs of a sparse sketch as PFDEBUG DECODE does: "z:n" and "Z:n" mean n zero registers, and
+// "v:x,n" means n registers with value x.
 func Describe(h []byte) string {
 	var b strings.Builder
 	for p := headerSize; p < len(h); {

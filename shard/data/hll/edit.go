@@ -2,16 +2,16 @@ package hll
 
 import "slices"
 
-// Edit changes a sketch in memory of its own, which it takes when the first change comes.
+// Edit modifies a sketch with copy-on-write semantics. It copies the caller's bytes before the first change.
 type Edit struct {
-	Bytes []byte // the sketch, at first the caller's
+	Bytes []byte // the sketch; initially the caller's memory
 	// SparseLimit is the length in bytes beyond which a sparse sketch becomes dense.
 	SparseLimit int
-	Copied      bool   // Bytes are the Edit's own
-	Scratch     []byte // memory for that copy, if the caller has some
+	Copied      bool   // Bytes is a private copy
+	Scratch     []byte // optional buffer for the copy
 }
 
-// Set makes a register at least value. It returns whether that has changed it.
+// Set raises a register to at least value and reports whether it changed.
 func (e *Edit) Set(index int, value uint8) (changed bool, err error) {
 	if IsDense(e.Bytes) {
 		return e.setDense(index, value), nil
@@ -46,7 +46,7 @@ func (e *Edit) setDense(index int, value uint8) bool {
 	return true
 }
 
-// longestChange is how much longer a sparse sketch becomes at most by one change.
+// maxSparseGrowth is the largest number of bytes by which one update can grow a sparse sketch.
 const maxSparseGrowth = 3
 
 func (e *Edit) ensureCopied() {
@@ -55,7 +55,7 @@ func (e *Edit) ensureCopied() {
 	}
 }
 
-// Merge makes each register at least what it is in from, and the sketch dense if from is.
+// Merge raises each register to at least its value in from. If from is dense, the sketch becomes dense.
 func (e *Edit) Merge(from *Registers) error {
 	if from.Dense {
 		d, err := ToDense(e.Bytes)

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestModel: however a sketch is encoded, its registers are those of a plain array, and so is its count.
+// TestModel verifies that a sketch has the same registers and count as a plain array, in either encoding.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		limit := rapid.SampledFrom([]int{0, 40, 300, 3000, 1 << 20}).Draw(rt, "limit")
@@ -19,12 +19,12 @@ func TestModel(t *testing.T) {
 			value := uint8(rapid.SampledFrom([]int{1, 1, 2, 3, 32, 33, 51}).Draw(rt, "value"))
 			changed, err := e.Set(index, value)
 			if err != nil || changed != (model.Values[index] < value) {
-				rt.Fatalf("set %d to at least %d, was %d: changed %t, %v", index, value, model.Values[index], changed, err)
+				rt.Fatalf("Set(%d, %d) with old value %d: changed %t, error %v", index, value, model.Values[index], changed, err)
 			}
 			model.Values[index] = max(model.Values[index], value)
 		}
 		if !Valid(e.Bytes) || !IsDense(e.Bytes) && len(e.Bytes) > max(limit, len(New())) {
-			rt.Fatalf("the sketch has %d bytes", len(e.Bytes))
+			rt.Fatalf("sketch of %d bytes is invalid or exceeds the sparse limit", len(e.Bytes))
 		}
 		checkRegisters(rt, e.Bytes, &model)
 		dense, err := ToDense(e.Bytes)
@@ -46,14 +46,15 @@ func checkRegisters(rt *rapid.T, h []byte, model *Registers) {
 	rt.Helper()
 	var got Registers
 	if err := got.Add(h); err != nil || got.Values != model.Values {
-		rt.Fatalf("other registers than the model's, error %v", err)
+		rt.Fatalf("registers differ from the model (error %v)", err)
 	}
 	if n, err := Count(h); err != nil || n != model.Count() {
-		rt.Fatalf("count %d, of the model %d, %v", n, model.Count(), err)
+		rt.Fatalf("Count = %d, want %d (error %v)", n, model.Count(), err)
 	}
 }
 
-// TestForged: no string that passes for a sketch makes a function panic, and an edit leaves the caller's bytes alone.
+// TestCorruptSketch verifies that no string with a sketch header causes a panic, and that an Edit does not modify the
+// caller's bytes.
 func TestCorruptSketch(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := append(New()[:headerSize], rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(rt, "runs")...)
@@ -66,7 +67,7 @@ func TestCorruptSketch(t *testing.T) {
 		_, countErr := Count(h)
 		_, denseErr := ToDense(h)
 		if err := new(Registers).Add(h); (err != nil) != (countErr != nil) || (err != nil) != (denseErr != nil) {
-			rt.Fatalf("only some see the damage: %v, %v, %v", err, countErr, denseErr)
+			rt.Fatalf("Add, Count and ToDense disagree about corruption: %v, %v, %v", err, countErr, denseErr)
 		}
 		Describe(h)
 		e := Edit{Bytes: h, SparseLimit: 3000}
@@ -74,7 +75,7 @@ func TestCorruptSketch(t *testing.T) {
 			_, _ = e.Set(rapid.IntRange(0, registers-1).Draw(rt, "index"), uint8(rapid.IntRange(1, maxCount).Draw(rt, "value")))
 		}
 		if !bytes.Equal(h, prev) {
-			rt.Fatal("the edit has changed the caller's bytes")
+			rt.Fatal("Edit modified the caller's bytes")
 		}
 	})
 }

@@ -2,13 +2,13 @@ package hll
 
 import "math"
 
-// Registers are those of a union of sketches, a byte each.
+// Registers holds the union of several sketches, with one byte per register.
 type Registers struct {
 	Values [registers]uint8
-	Dense  bool // one of the sketches is dense
+	Dense  bool // at least one of the sketches was dense
 }
 
-// Add makes each register at least what it is in the sketch h.
+// Add raises each register to at least its value in the sketch h.
 func (r *Registers) Add(h []byte) error {
 	if IsDense(h) {
 		r.Dense = true
@@ -37,7 +37,7 @@ func (r *Registers) Add(h []byte) error {
 	return nil
 }
 
-// Sketch returns a sketch with these registers, dense if Dense is set. A sparse one may be of any length.
+// Sketch encodes the registers as a sketch, which is dense if Dense is set. A sparse result is not limited in length.
 func (r *Registers) Sketch() []byte {
 	if r.Dense {
 		h := make([]byte, DenseSize)
@@ -64,7 +64,7 @@ func (r *Registers) Sketch() []byte {
 	return h
 }
 
-// Count returns about how many elements the union has.
+// Count returns the estimated cardinality of the union.
 func (r *Registers) Count() int64 {
 	var histogram [64]int
 	for _, v := range r.Values {
@@ -73,7 +73,7 @@ func (r *Registers) Count() int64 {
 	return estimate(&histogram)
 }
 
-// Count returns about how many elements were added to the sketch h.
+// Count returns the estimated cardinality of the sketch h.
 func Count(h []byte) (int64, error) {
 	var histogram [64]int
 	if IsDense(h) {
@@ -102,7 +102,8 @@ func countDense(b []byte, histogram *[64]int) {
 	}
 }
 
-// estimate takes how many registers have each value. Forged registers above maxCount do not count.
+// estimate computes the cardinality from a histogram of register values. Values above maxCount occur only in forged
+// sketches and are ignored.
 func estimate(histogram *[64]int) int64 {
 	const m = float64(registers)
 	z := m * tau((m-float64(histogram[maxCount]))/m)
@@ -112,13 +113,13 @@ func estimate(histogram *[64]int) int64 {
 	z += float64(m * sigma(float64(histogram[0])/m))
 	n := math.Round(float64(0.5/math.Ln2*m*m) / z)
 	if n >= math.MaxInt64 {
-		return math.MinInt64 // what Redis's conversion answers
+		return math.MinInt64 // the result of the overflowing conversion in Redis
 	}
 	return int64(n)
 }
 
-// sigma and tau are named as in Ertl's paper. Products are converted, so that no processor adds them with more digits
-// than another.
+// sigma and tau are named as in Ertl's paper. The explicit float64 conversions prevent fused multiply-add, so that all
+// processors compute the same result.
 func sigma(x float64) float64 {
 	if x == 1 {
 		return math.Inf(1)

@@ -6,11 +6,11 @@ import (
 	"math"
 )
 
-// selfTested is how many elements SelfTest adds, which takes some milliseconds. Redis adds 10 million.
+// selfTestElements is the number of elements that SelfTest adds, which takes a few milliseconds. Redis adds 10 million.
 const selfTestElements = 100_000
 
-// SelfTest counts elements, which follow from seed, in a sketch that begins sparse and in a dense one. It returns an error if
-// they disagree, or are further off than six standard errors.
+// SelfTest adds elements derived from seed to a dense sketch and to an initially sparse one. It returns an error if
+// their counts disagree or are off by more than six standard errors.
 func SelfTest(seed uint64) error {
 	const usualLimit = 3000
 	d, _ := ToDense(New())

@@ -9,13 +9,13 @@ import (
 const (
 	indexBits = 14
 	registers = 1 << indexBits
-	hashBits  = 64 - indexBits // of the hash, in which zeros are counted
+	hashBits  = 64 - indexBits // hash bits in which zeros are counted
 	maxCount  = hashBits + 1
 
 	headerSize = 16
 	encodingAt = 4
 	countAt    = 8
-	staleAt    = 15 // the highest byte of the count
+	staleAt    = 15 // the most significant byte of the cached count
 	staleBit   = 0x80
 
 	dense  = 0
@@ -25,10 +25,10 @@ const (
 	DenseSize = headerSize + registers*6/8
 )
 
-// ErrCorrupted says that a sparse sketch does not have 16,384 registers.
+// ErrCorrupted means that the runs of a sparse sketch do not add up to 16,384 registers.
 var ErrCorrupted = errors.New("hll: corrupted sketch")
 
-// New returns an empty sketch. Its count is 0 and up to date.
+// New returns an empty sketch with a valid cached count of 0.
 func New() []byte {
 	h := make([]byte, headerSize, headerSize+8)
 	copy(h, "HYLL")
@@ -36,34 +36,35 @@ func New() []byte {
 	return appendZeros(h, registers)
 }
 
-// Valid tells whether h may be a sketch: its header is one, and a dense one has its length. The functions of this
-// package take no other.
+// Valid reports whether h has a valid header and, if it is dense, the correct length. All other functions in this
+// package require a valid sketch.
 func Valid(h []byte) bool {
 	return len(h) >= headerSize && string(h[:4]) == "HYLL" &&
 		(h[encodingAt] == sparse || h[encodingAt] == dense && len(h) == DenseSize)
 }
 
-// IsDense tells how the sketch is encoded.
+// IsDense reports whether the sketch uses the dense encoding.
 func IsDense(h []byte) bool { return h[encodingAt] == dense }
 
-// Cached returns the count that the sketch has kept, if that is up to date.
+// CachedCount returns the count cached in the sketch. ok is false if it is stale.
 func CachedCount(h []byte) (n int64, ok bool) {
 	return int64(binary.LittleEndian.Uint64(h[countAt:])), h[staleAt]&staleBit == 0
 }
 
-// The bytes of a sketch that hold its count.
+// The byte range [CacheFrom, CacheTo) of a sketch holds its cached count.
 const (
 	CacheFrom = countAt
 	CacheTo   = countAt + 8
 )
 
-// Cache keeps the count in the sketch.
+// SetCachedCount stores n as the sketch's cached count.
 func SetCachedCount(h []byte, n int64) { binary.LittleEndian.PutUint64(h[countAt:], uint64(n)) }
 
-// Stale says that the count which the sketch has kept is out of date.
+// InvalidateCount marks the sketch's cached count as stale.
 func InvalidateCount(h []byte) { h[staleAt] |= staleBit }
 
-// Place returns the register that an element belongs to, and the least value that this has with it.
+// RegisterFor returns the register that an element maps to, and the minimum value of that register once the element is
+// added.
 func RegisterFor(element []byte) (index int, value uint8) {
 	h := hash(element)
 	return int(h & (registers - 1)), uint8(bits.TrailingZeros64(h>>indexBits|1<<hashBits)) + 1

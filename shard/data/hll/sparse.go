@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// What one run of a sparse sketch can say.
+// Limits of a single run in a sparse sketch.
 const (
 	maxShortZeros = 64
 	maxValue      = 32
@@ -15,11 +15,12 @@ const (
 // run is one run of a sparse sketch.
 type run struct {
 	value uint8
-	len   int // registers
-	size  int // bytes
+	len   int // number of registers
+	size  int // encoded size in bytes
 }
 
-// runAt reads the run at h[p]. Of one that the end of the string cuts off, the rest is zero, as in Redis.
+// runAt decodes the run at h[p]. As in Redis, if the string ends in the middle of a run, the missing byte reads as
+// zero.
 func runAt(h []byte, p int) run {
 	switch b := h[p]; {
 	case b&0x80 != 0:
@@ -33,7 +34,7 @@ func runAt(h []byte, p int) run {
 	}
 }
 
-// appendZeros appends a run of n registers that are 0, nothing if n is 0.
+// appendZeros appends a run of n zero registers. It appends nothing if n is 0.
 func appendZeros(h []byte, n int) []byte {
 	switch {
 	case n == 0:
@@ -45,7 +46,7 @@ func appendZeros(h []byte, n int) []byte {
 	}
 }
 
-// appendValues appends a run of n registers, at most maxValues, nothing if n is 0.
+// appendValues appends a run of n ≤ maxValueRun registers with the given value. It appends nothing if n is 0.
 func appendValues(h []byte, value uint8, n int) []byte {
 	if n == 0 {
 		return h
@@ -55,14 +56,15 @@ func appendValues(h []byte, value uint8, n int) []byte {
 
 func valueRun(value uint8, n int) byte { return 0x80 | (value-1)<<2 | byte(n-1) }
 
-// place is where a sparse sketch has a register.
+// sparsePos locates the run of a sparse sketch that contains a register.
 type sparsePos struct {
 	run
-	first    int // register of the run
-	at, prev int // where the run and the one before it begin, prev -1: none
+	first    int // the first register of the run
+	at, prev int // offsets of the run and of the previous run; prev is -1 if there is none
 }
 
-// heads tells of each first byte of a run how many registers it stands for, and whether a second byte adds its value to them.
+// runTable maps the first byte of a run to the number of registers that it represents, and to whether a second byte
+// adds to that number.
 var runTable = func() (table [256]struct{ registers, long int16 }) {
 	for b := range table {
 		r := runAt([]byte{byte(b)}, 0)
@@ -71,19 +73,20 @@ var runTable = func() (table [256]struct{ registers, long int16 }) {
 	return table
 }()
 
-// shortRuns returns how many registers eight runs of one byte each stand for, 0 if one of the bytes begins a run of two.
+// shortRuns returns the number of registers represented by the eight one-byte runs in w, or 0 if any byte starts a
+// two-byte run.
 func shortRuns(w uint64) int {
 	const each, pairs = 0x0101010101010101, 0x00ff00ff00ff00ff
 	values := w >> 7 & each
 	if w>>6&each&^values != 0 {
 		return 0
 	}
-	w &= 0x3f*each ^ 0x3c*values // the lengths less one: 6 bits of zeros, 2 of values
+	w &= 0x3f*each ^ 0x3c*values // extract length-1: 6 bits for a zero run, 2 bits for a value run
 	return 8 + int((w&pairs+w>>8&pairs)*0x0001000100010001>>48)
 }
 
-// skip returns where a run begins that is a little before the one with a register, or is the first, and its first register.
-// It adds up blocks of bytes without a branch, as no processor can predict the kinds of runs.
+// skip returns the offset and first register of a run shortly before the one that contains the given register, or of
+// the first run. It sums blocks of bytes without branching, because the kinds of runs are unpredictable.
 func skip(h []byte, index int) (at, first int) {
 	const block = 8
 	at = headerSize
@@ -104,7 +107,7 @@ func skip(h []byte, index int) (at, first int) {
 	return at, first
 }
 
-// find looks for a register. ok is false if the sketch ends before it.
+// find locates the run that contains a register. ok is false if the sketch ends before it.
 func find(h []byte, index int) (f sparsePos, ok bool) {
 	f.at, f.first = skip(h, index)
 	for f.prev = -1; f.at < len(h); f.prev, f.at, f.first = f.at, f.at+f.size, f.first+f.len {
@@ -115,8 +118,8 @@ func find(h []byte, index int) (f sparsePos, ok bool) {
 	return f, false
 }
 
-// replace gives the register a greater value, by the same steps as Redis, so that the bytes are the same. It returns false,
-// and has done nothing, if the sketch would become longer, and longer than limit bytes.
+// replace raises the register to value. It follows the same steps as Redis, so that the resulting bytes are identical.
+// If the sketch would grow beyond limit bytes, replace changes nothing and returns false.
 func (f *sparsePos) replace(h []byte, index int, value uint8, limit int) ([]byte, bool) {
 	var buf [5]byte
 	runs := buf[:0]
@@ -137,7 +140,7 @@ func (f *sparsePos) replace(h []byte, index int, value uint8, limit int) ([]byte
 	return mergeRuns(h, max(f.prev, headerSize)), true
 }
 
-// join makes one of neighbouring runs with the same value, in the five runs from p on.
+// mergeRuns merges adjacent runs with equal values among the five runs starting at offset p.
 func mergeRuns(h []byte, p int) []byte {
 	for n := 0; n < 5 && p < len(h); n++ {
 		r := runAt(h, p)

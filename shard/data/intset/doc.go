@@ -1,11 +1,10 @@
-// Package intset is the compact encoding of a set whose members are all
-// integers: one sorted array in one byte slice, searched by halving.
+// Package intset implements the compact encoding for sets that contain only integers: a sorted array in one byte slice,
+// with binary search for lookups.
 //
-// The bytes are Redis's own layout, so they can be dumped and loaded as they
-// are: the width of an element (2, 4 or 8), the number of elements, both 32 bits,
-// then the elements, everything little-endian. All elements have the same width,
-// that of the widest ever added; adding a wider one rewrites the array.
+// The layout is the same as in Redis, so it can be dumped and loaded unchanged. It consists of the element width (2, 4
+// or 8) and the element count as 32-bit integers, followed by the elements, all little-endian. All elements have the
+// width of the widest one ever added, so adding a wider one rewrites the array.
 //
-// A Set is a slice: methods that change it return the slice to keep, as append
-// does. The zero value is not a set; start with New.
+// A Set is a slice. Like append, methods that modify it return the updated slice. The zero value is not a valid Set;
+// use New.
 package intset

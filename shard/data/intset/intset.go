@@ -8,11 +8,11 @@ import (
 	"github.com/troupedb/troupe/shard/data/rng"
 )
 
-// headerLen is the length in bytes of the width and the count.
+// headerLen is the size in bytes of the header, which holds the width and the count.
 const headerLen = 8
 
-// MaxLen is the most elements a Set may hold: their offsets stay far within 32
-// bits, and no server keeps a set this long in one array.
+// MaxLen is the maximum number of elements in a Set. It keeps offsets well within 32 bits, and is far more than any
+// server stores in one array.
 const MaxLen = 1 << 27
 
 // Set is a sorted array of distinct integers in Redis's intset layout.
@@ -21,15 +21,15 @@ type Set []byte
 // New returns an empty set.
 func New() Set { return Init(nil) }
 
-// Init is New in the memory of b, if that is enough.
+// Init is like New but reuses the memory of b if it is large enough.
 func Init(b []byte) Set {
 	s := append(Set(b[:0]), make([]byte, headerLen)...)
 	s.setWidth(2)
 	return s
 }
 
-// Valid reports whether b is a well-formed set: a known width, the length that
-// the header tells, elements strictly ascending.
+// Valid reports whether b is a well-formed set: the width is valid, the length matches the header, and the elements are
+// strictly ascending.
 func Valid(b []byte) bool {
 	if len(b) < headerLen {
 		return false
@@ -53,10 +53,10 @@ func Valid(b []byte) bool {
 // Len returns the number of elements.
 func (s Set) Len() int { return int(binary.LittleEndian.Uint32(s[4:])) }
 
-// MemBytes returns the bytes that the set keeps allocated.
+// MemBytes returns the number of bytes allocated for the set.
 func (s Set) MemBytes() int { return cap(s) }
 
-// At returns the i-th smallest element, i in [0, Len).
+// At returns the i-th smallest element. i must be in [0, Len).
 func (s Set) At(i int) int64 {
 	p := s[headerLen:]
 	switch s.Width() {
@@ -74,10 +74,10 @@ func (s Set) Has(v int64) bool {
 	return found
 }
 
-// Random returns an element chosen evenly by r. The set must not be empty.
+// Random returns an element chosen uniformly using r. The set must not be empty.
 func (s Set) Random(r *rng.Rand) int64 { return s.At(r.Intn(s.Len())) }
 
-// All calls yield with each element, ascending, until it returns false.
+// All calls yield with each element in ascending order until it returns false.
 func (s Set) All(yield func(v int64) bool) {
 	for i := range s.Len() {
 		if !yield(s.At(i)) {
@@ -86,7 +86,7 @@ func (s Set) All(yield func(v int64) bool) {
 	}
 }
 
-// Add adds v; added is false when it was there.
+// Add adds v. added is false if v was already present.
 func (s Set) Add(v int64) (out Set, added bool) {
 	if widthOf(v) > s.Width() {
 		s = s.widen(widthOf(v))
@@ -105,7 +105,7 @@ func (s Set) Add(v int64) (out Set, added bool) {
 	return s, true
 }
 
-// Remove removes v; removed is false when it was not there.
+// Remove removes v. removed is false if v was not present.
 func (s Set) Remove(v int64) (out Set, removed bool) {
 	i, found := s.search(v)
 	if !found {
@@ -121,7 +121,7 @@ func (s Set) Remove(v int64) (out Set, removed bool) {
 	return s, true
 }
 
-// search returns where v is, or where it belongs.
+// search returns the index of v, or the index at which it would be inserted.
 func (s Set) search(v int64) (i int, found bool) {
 	n := s.Len()
 	if n > 0 && v > s.At(n-1) { // ascending insertion needs no search
@@ -139,14 +139,13 @@ func (s Set) search(v int64) (i int, found bool) {
 	return lo, lo < n && s.At(lo) == v
 }
 
-// Growth returns how many bytes longer the set is with v, if that is not there.
+// Growth returns the number of bytes by which the set grows if v, which is not yet present, is added.
 func (s Set) Growth(v int64) int {
 	w := max(s.Width(), widthOf(v))
 	return (s.Len()+1)*w - s.Len()*s.Width()
 }
 
-// widen rewrites the elements at a larger width, from the last one on, as each comes to
-// stand behind where it was.
+// widen rewrites the elements at a larger width. It works backward, because each element moves to a higher offset.
 func (s Set) widen(width int) Set {
 	n, old := s.Len(), s
 	s = grow(s, n*(width-s.Width()))[:headerLen+n*width]
@@ -172,13 +171,13 @@ func (s Set) put(i, width int, v int64) {
 	}
 }
 
-// Width returns the bytes that an element takes.
+// Width returns the size of an element in bytes.
 func (s Set) Width() int { return int(binary.LittleEndian.Uint32(s)) }
 
 func (s Set) setWidth(w int) { binary.LittleEndian.PutUint32(s, uint32(w)) }
 func (s Set) setLen(n int)   { binary.LittleEndian.PutUint32(s[4:], uint32(n)) }
 
-// widthOf returns the fewest bytes that hold v.
+// widthOf returns the smallest width that can hold v.
 func widthOf(v int64) int {
 	switch {
 	case math.MinInt16 <= v && v <= math.MaxInt16:
@@ -189,12 +188,12 @@ func widthOf(v int64) int {
 	return 8
 }
 
-// shrinkSlack is how many spare bytes, beyond as many as are used, make a
-// removal give memory back: small sets are not worth a copy.
+// shrinkSlack is the number of bytes by which capacity must exceed twice the length before a removal reallocates. It
+// avoids copying small sets.
 const shrinkSlack = 32
 
-// grow makes room for n more bytes. It leaves an eighth spare: additions cost
-// amortized constant copying, and sets that stop growing waste little.
+// grow ensures capacity for n more bytes. It adds an eighth extra, so that additions take amortized constant copying
+// while sets that stop growing waste little.
 func grow(s Set, n int) Set {
 	need := len(s) + n
 	if need <= cap(s) {

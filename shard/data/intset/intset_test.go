@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The layout is shared with dumps, so it is pinned byte for byte.
+// TestLayout pins the layout byte for byte, because RDB files use the same format.
 func TestLayout(t *testing.T) {
 	s := New()
 	for _, v := range []int64{5, -1, 256} {
@@ -37,7 +37,7 @@ func TestWidensAtTheBounds(t *testing.T) {
 	} {
 		s, _ := New().Add(0)
 		if s.Has(c.v) {
-			t.Errorf("an empty set has %d", c.v)
+			t.Errorf("set contains %d before it was added", c.v)
 		}
 		s, added := s.Add(c.v)
 		if !added || s.Width() != c.width || !s.Has(c.v) || !s.Has(0) || s.Len() != 2 {
@@ -52,7 +52,7 @@ func TestValid(t *testing.T) {
 		good, _ = good.Add(v)
 	}
 	if !Valid(good) || !Valid(New()) {
-		t.Fatal("a set of our own is refused")
+		t.Fatal("Valid rejected a well-formed set")
 	}
 	for name, corrupt := range map[string]func(b []byte) []byte{
 		"empty":      func([]byte) []byte { return nil },
@@ -133,7 +133,7 @@ func TestRandomReachesAll(t *testing.T) {
 		seen[s.Random(r)]++
 	}
 	if len(seen) != 10 {
-		t.Errorf("1000 draws from 10 elements met only %v", seen)
+		t.Errorf("1000 draws from 10 elements returned only %v", seen)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestAllStopsOnBreak(t *testing.T) {
 	s, _ = s.Add(2)
 	for v := range s.All {
 		if v == 2 {
-			t.Fatal("went on after break")
+			t.Fatal("iteration continued after break")
 		}
 		break
 	}
@@ -153,14 +153,14 @@ func TestMemoryOverhead(t *testing.T) {
 	for v := range int64(512) {
 		s, _ = s.Add(v)
 		if s.MemBytes() > len(s)+len(s)/4+shrinkSlack {
-			t.Fatalf("%d elements keep %d bytes for %d", s.Len(), s.MemBytes(), len(s))
+			t.Fatalf("%d elements: %d bytes allocated for %d used", s.Len(), s.MemBytes(), len(s))
 		}
 	}
 	for v := range int64(500) {
 		s, _ = s.Remove(v)
 	}
 	if s.MemBytes() > 200 {
-		t.Errorf("12 elements keep %d bytes", s.MemBytes())
+		t.Errorf("12 elements occupy %d bytes", s.MemBytes())
 	}
 }
 

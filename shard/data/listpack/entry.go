@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// Encoding bytes. Those with fewer than eight fixed bits keep the rest for data.
+// Encoding bytes. Those with fewer than eight fixed bits use the remaining bits for data.
 const (
 	enc6Str  = 0x80 // 10xxxxxx, length in x
 	enc13Int = 0xc0 // 110xxxxx, high bits in x
@@ -21,14 +21,14 @@ const (
 	eof      = 0xff
 )
 
-// Where the string encodings end, in bytes of data.
+// Maximum data lengths of the short string encodings, in bytes.
 const (
 	max6Str  = 1<<6 - 1
 	max12Str = 1<<12 - 1
 )
 
-// Value is an element: an integer when Str is nil, else the string Str, which
-// lies inside the pack it was read from and is good until that pack changes.
+// Value is a decoded element. It is the integer Int if Str is nil, and the string Str otherwise. Str aliases the pack
+// and is valid until the pack is modified.
 type Value struct {
 	Str []byte
 	Int int64
@@ -62,13 +62,13 @@ func (v Value) Equal(b []byte) bool {
 	return bytes.Equal(v.Str, b)
 }
 
-// Entry is an element about to be written, with its encoding chosen.
+// Entry is an element that is ready to be written, with its encoding already chosen.
 type Entry struct {
 	str  []byte
 	int  int64
-	head int // bytes before a string's data; 0 for an integer
-	enc  int // bytes of encoding, length and data
-	back int // bytes of the length behind them
+	head int // size of a string's header; 0 for an integer
+	enc  int // size of the encoding, length and data
+	back int // size of the trailing length
 }
 
 // Str returns the entry for b, which must stay unchanged until it is written.
@@ -90,7 +90,7 @@ func Str(b []byte) Entry {
 // Int returns the entry for v.
 func Int(v int64) Entry { return Entry{int: v, enc: intLen(v), back: 1} }
 
-// Size returns the length in bytes that Put writes.
+// Size returns the number of bytes that Put writes.
 func (e *Entry) Size() int { return e.enc + e.back }
 
 // Put writes the entry to the first Size bytes of dst.
@@ -148,8 +148,8 @@ func putInt(dst []byte, v int64, enc int) {
 	}
 }
 
-// backLen returns how many bytes hold the length enc behind an entry. Redis's
-// bounds are one short of what 7 bits a byte could hold.
+// backLen returns the size of the trailer that stores the length enc. As in Redis, the multi-byte thresholds are one
+// less than 7 bits per byte would allow.
 func backLen(enc int) int {
 	switch {
 	case enc <= 1<<7-1:
@@ -164,8 +164,8 @@ func backLen(enc int) int {
 	return 5
 }
 
-// putBack fills dst with enc, seven bits a byte, most significant first; every
-// byte but the first has its high bit set, so the reader knows where to stop.
+// putBack writes enc to dst, seven bits per byte, most significant first. Every byte except the first has its high bit
+// set, so that a reader going backward knows where to stop.
 func putBack(dst []byte, enc int) {
 	for i := len(dst) - 1; i > 0; i-- {
 		dst[i] = byte(enc) | 0x80
@@ -174,8 +174,8 @@ func putBack(dst []byte, enc int) {
 	dst[0] = byte(enc)
 }
 
-// encodedLen returns the length of encoding, length and data of the entry at
-// b[0], or 0 when its encoding byte is none. It reads up to 5 bytes.
+// encodedLen returns the size of the encoding, length and data of the entry at b[0], or 0 if its encoding byte is
+// invalid. It reads up to 5 bytes.
 func encodedLen(b []byte) int {
 	switch c := b[0]; {
 	case c < enc6Str:
@@ -196,7 +196,7 @@ func encodedLen(b []byte) int {
 	return 0
 }
 
-// sizes has the whole length of an entry by its first byte, 0 where that does not tell it.
+// sizes maps the first byte of an entry to its total size, or to 0 if that byte does not determine the size.
 var sizes = func() (table [256]uint8) {
 	for c := range enc64Int + 1 {
 		if c < enc12Str || c > enc32Str {
@@ -206,7 +206,7 @@ var sizes = func() (table [256]uint8) {
 	return table
 }()
 
-// SizeAt returns the whole length in bytes of the entry that starts at b[0].
+// SizeAt returns the total size in bytes of the entry that starts at b[0].
 func SizeAt(b []byte) int {
 	if n := sizes[b[0]]; n != 0 {
 		return int(n)
@@ -219,8 +219,7 @@ func sizeSlow(b []byte) int {
 	return enc + backLen(enc)
 }
 
-// SizeBefore returns the whole length in bytes of the entry that ends where b
-// ends.
+// SizeBefore returns the total size in bytes of the last entry in b.
 func SizeBefore(b []byte) int {
 	enc, shift := 0, 0
 	for i := len(b) - 1; ; i-- {
@@ -258,5 +257,5 @@ func ValueAt(b []byte) Value {
 	return Value{Int: int64(binary.LittleEndian.Uint64(b[1:]))}
 }
 
-// signed widens a two's complement number of the given bits.
+// signed sign-extends a two's complement number of the given bit width.
 func signed(u uint64, bits int) int64 { return int64(u<<(64-bits)) >> (64 - bits) }

@@ -9,19 +9,19 @@ import (
 )
 
 const (
-	// headerLen is the length in bytes of the total and the count.
+	// headerLen is the size in bytes of the header, which holds the total size and the count.
 	headerLen = 6
 	// countUnknown in the header means that the entries must be counted.
 	countUnknown = 1<<16 - 1
-	// MaxBytes bounds a pack, as Redis does, so that its 32-bit total cannot
-	// wrap. Adding beyond it panics: callers convert long before, see Fits.
+	// MaxBytes limits the size of a pack, as in Redis, so that its 32-bit total cannot overflow. Exceeding it panics,
+	// so callers must convert to another encoding first; see Fits.
 	MaxBytes = 1 << 30
-	// shrinkSlack is how many spare bytes, beyond as many as are used, make a
-	// removal give memory back: small packs are not worth a copy.
+	// shrinkSlack is the number of bytes by which capacity must exceed twice the length before a removal reallocates.
+	// It avoids copying small packs.
 	shrinkSlack = 64
 )
 
-// None is the offset of no element.
+// None is the offset returned when there is no such element.
 const None = -1
 
 // Pack is a sequence of elements in Redis's listpack format.
@@ -30,15 +30,14 @@ type Pack []byte
 // New returns an empty pack.
 func New() Pack { return Init(nil) }
 
-// Init is New in the memory of b, if that is enough.
+// Init is like New but reuses the memory of b if it is large enough.
 func Init(b []byte) Pack {
 	p := append(Pack(b[:0]), 0, 0, 0, 0, 0, 0, eof)
 	p.setTotal()
 	return p
 }
 
-// FromEntries returns the pack whose entries are the n that b holds, in the memory
-// of room, if that is enough.
+// FromEntries builds a pack from the n encoded entries in b. It reuses the memory of buf if it is large enough.
 func FromEntries(buf, b []byte, n int) Pack {
 	p := append(Pack(buf[:0]), make([]byte, headerLen)...)
 	p = append(append(p, b...), eof)
@@ -47,20 +46,19 @@ func FromEntries(buf, b []byte, n int) Pack {
 	return p
 }
 
-// Entries returns the part of the pack that holds its entries, without header
-// and terminator.
+// Entries returns the pack's entries without the header and the terminator.
 func (p Pack) Entries() []byte { return p[headerLen : len(p)-1] }
 
-// MemBytes returns the bytes that the pack keeps allocated.
+// MemBytes returns the number of bytes allocated for the pack.
 func (p Pack) MemBytes() int { return cap(p) }
 
-// Fits reports whether n more bytes of text may be added as one element.
+// Fits reports whether an element of n bytes can be added without exceeding MaxBytes.
 func (p Pack) Fits(n int) bool { return n <= MaxBytes && len(p)+n+2*maxOverhead <= MaxBytes }
 
-// maxOverhead is the most bytes an entry has beside its data, on each side.
+// maxOverhead is the maximum size of an entry's header, and also of its trailer.
 const maxOverhead = 5
 
-// Len returns the number of elements; from 65535 on it counts them.
+// Len returns the number of elements. With 65535 or more, it has to count them.
 func (p Pack) Len() int {
 	if n := p.count(); n != countUnknown {
 		return n
@@ -78,7 +76,7 @@ func (p Pack) First() int { return p.orNone(headerLen) }
 // Last returns the offset of the last element, or None.
 func (p Pack) Last() int { return p.Prev(len(p) - 1) }
 
-// Next returns the offset of the element behind the one at off, or None.
+// Next returns the offset of the element after the one at off, or None.
 func (p Pack) Next(off int) int { return p.orNone(off + SizeAt(p[off:])) }
 
 // Prev returns the offset of the element before the one at off, or None.
@@ -96,8 +94,8 @@ func (p Pack) orNone(off int) int {
 	return off
 }
 
-// Seek returns the offset of the i-th element, from the end for negative i (-1 is
-// the last), or None when there is no such element.
+// Seek returns the offset of the i-th element, or None if there is no such element. A negative i counts from the end,
+// where -1 is the last element.
 func (p Pack) Seek(i int) int {
 	n := p.count()
 	if n == countUnknown {
@@ -126,9 +124,8 @@ func (p Pack) Seek(i int) int {
 // Get returns the element at off.
 func (p Pack) Get(off int) Value { return ValueAt(p[off:]) }
 
-// Find returns the offset of the first element from off on whose text is b,
-// looking at one element and passing over the next skip, or None. off may be
-// None. With skip 1 it searches the fields of a hash.
+// Find returns the offset of the first element at or after off that equals b, or None. After each comparison it skips
+// the next skip elements, so a skip of 1 searches the fields of a hash. off may be None.
 func (p Pack) Find(off int, b []byte, skip int) int {
 	if off == None {
 		return None
@@ -138,9 +135,10 @@ func (p Pack) Find(off int, b []byte, skip int) int {
 	}
 	for p[off] != eof {
 		c := p[off]
-		if c&0xc0 == enc6Str { // by far the most common, and its size is at hand
+		if c&0xc0 == enc6Str { // fast path for short strings, by far the most common case
 			end := off + 1 + int(c&0x3f)
-			if (len(b) == 0 || p[end-1] == b[len(b)-1]) && string(p[off+1:end]) == string(b) { // names mostly differ at their end
+			// Names usually differ in their last byte.
+			if (len(b) == 0 || p[end-1] == b[len(b)-1]) && string(p[off+1:end]) == string(b) {
 				return off
 			}
 			off = end + 1
@@ -155,8 +153,8 @@ func (p Pack) Find(off int, b []byte, skip int) int {
 	return None
 }
 
-// findInt is Find for a text that is the integer v. A pack that was loaded may
-// hold it as a string all the same.
+// findInt is Find for the case in which b is the decimal form of v. A pack loaded from elsewhere may still store it as
+// a string.
 func (p Pack) findInt(off int, v int64, b []byte, skip int) int {
 	for p[off] != eof {
 		if e := p.Get(off); e.IsInt() && e.Int == v || !e.IsInt() && bytes.Equal(e.Str, b) {
@@ -167,7 +165,7 @@ func (p Pack) findInt(off int, v int64, b []byte, skip int) int {
 	return None
 }
 
-// pass goes over up to n elements from off on.
+// skip advances over up to n elements, starting at off.
 func (p Pack) skip(off, n int) int {
 	for ; n > 0 && p[off] != eof; n-- {
 		off += SizeAt(p[off:])
@@ -178,34 +176,33 @@ func (p Pack) skip(off, n int) int {
 // Start is the offset of the first element, if there is one.
 const Start = headerLen
 
-// End returns the offset behind the last element.
+// End returns the offset just past the last element.
 func (p Pack) End() int { return len(p) - 1 }
 
-// Append adds an element at the end. The text must not lie inside p.
+// Append adds an element at the end. b must not alias p.
 func (p Pack) Append(b []byte) Pack { return p.Splice(len(p)-1, 0, Str(b)) }
 
 // AppendInt adds an integer at the end.
 func (p Pack) AppendInt(v int64) Pack { return p.Splice(len(p)-1, 0, Int(v)) }
 
-// Prepend adds an element at the front. The text must not lie inside p.
+// Prepend adds an element at the front. b must not alias p.
 func (p Pack) Prepend(b []byte) Pack { return p.Splice(headerLen, 0, Str(b)) }
 
-// InsertBefore adds an element before the one at off, where the new one then is.
+// InsertBefore inserts an element before the one at off. The new element is then at off.
 func (p Pack) InsertBefore(off int, b []byte) Pack { return p.Splice(off, 0, Str(b)) }
 
-// InsertAfter adds an element behind the one at off.
+// InsertAfter inserts an element after the one at off.
 func (p Pack) InsertAfter(off int, b []byte) Pack {
 	return p.Splice(off+SizeAt(p[off:]), 0, Str(b))
 }
 
-// Replace changes the element at off, where the new one then is.
+// Replace replaces the element at off. The new element has the same offset.
 func (p Pack) Replace(off int, b []byte) Pack { return p.Splice(off, SizeAt(p[off:]), Str(b)) }
 
-// ReplaceInt changes the element at off to an integer.
+// ReplaceInt replaces the element at off with an integer.
 func (p Pack) ReplaceInt(off int, v int64) Pack { return p.Splice(off, SizeAt(p[off:]), Int(v)) }
 
-// Splice puts e in the place of the element at off, which has old bytes; with old 0 it is
-// inserted there.
+// Splice replaces the element at off, which is old bytes long, with e. If old is 0, it inserts e at off.
 func (p Pack) Splice(off, old int, e Entry) Pack {
 	size := e.Size()
 	diff := size - old
@@ -232,8 +229,7 @@ func (p Pack) Splice(off, old int, e Entry) Pack {
 	return p
 }
 
-// Delete removes n elements from off on, or as many as there are. The element
-// behind them is then at off.
+// Delete removes up to n elements, starting at off. The element that followed them is then at off.
 func (p Pack) Delete(off, n int) Pack {
 	end, removed := off, 0
 	for ; removed < n && p[end] != eof; removed++ {
@@ -250,8 +246,8 @@ func (p Pack) Delete(off, n int) Pack {
 	return p.shrink()
 }
 
-// DeleteRange removes n elements from the i-th on (from the end for negative i),
-// or as many as there are; none when there is no i-th.
+// DeleteRange removes up to n elements, starting at the i-th. A negative i counts from the end. It does nothing if
+// there is no i-th element.
 func (p Pack) DeleteRange(i, n int) Pack {
 	off := p.Seek(i)
 	if off == None {
@@ -260,7 +256,7 @@ func (p Pack) DeleteRange(i, n int) Pack {
 	return p.Delete(off, n)
 }
 
-// recount counts the entries of a pack whose header does not tell.
+// recount counts the entries of a pack whose header does not hold the count.
 func (p Pack) recount() int {
 	n := 0
 	for off := headerLen; p[off] != eof; n++ {
@@ -269,8 +265,8 @@ func (p Pack) recount() int {
 	return n
 }
 
-// grow makes room for n more bytes. It leaves a quarter spare: appending costs
-// amortized constant copying, and packs that stop growing waste little.
+// grow ensures capacity for n more bytes. It adds a quarter extra, so that appends take amortized constant copying
+// while packs that stop growing waste little.
 func grow(p Pack, n int) Pack {
 	need := len(p) + n
 	if need <= cap(p) {
@@ -280,7 +276,7 @@ func grow(p Pack, n int) Pack {
 	return out[:copy(out, p)]
 }
 
-// shrink gives memory back when most of it is unused.
+// shrink reallocates the pack if most of its capacity is unused.
 func (p Pack) shrink() Pack {
 	if cap(p) > 2*len(p)+shrinkSlack {
 		return slices.Clone(p)
@@ -290,16 +286,15 @@ func (p Pack) shrink() Pack {
 
 func (p Pack) count() int { return int(binary.LittleEndian.Uint16(p[4:])) }
 
-// setCount stores n, or that it must be counted.
+// setCount stores n in the header, or countUnknown if n is too large.
 func (p Pack) setCount(n int) {
 	binary.LittleEndian.PutUint16(p[4:], uint16(min(n, countUnknown)))
 }
 
 func (p Pack) setTotal() { binary.LittleEndian.PutUint32(p, uint32(len(p))) }
 
-// Valid reports whether b is a well-formed pack: every length inside it, every
-// backward length equal to the forward one, the header right. Only then may b
-// be used as a Pack.
+// Valid reports whether b is a well-formed pack: all lengths are in bounds, each trailer matches its entry, and the
+// header is correct. Only a valid b may be used as a Pack.
 func Valid(b []byte) bool {
 	if len(b) <= headerLen || len(b) > MaxBytes || b[len(b)-1] != eof {
 		return false
@@ -319,7 +314,7 @@ func Valid(b []byte) bool {
 	return p.count() == n || p.count() == countUnknown
 }
 
-// validEntry checks the entry at b[0], with b ending where the entries do.
+// validEntry checks the entry at b[0]. b must end where the entries end.
 func validEntry(b []byte) (size int, ok bool) {
 	if b[0] == enc32Str && len(b) < 5 || len(b) < 2 {
 		return 0, false

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// texts draws elements of every encoding, and near its bounds.
+// texts generates elements of every encoding, concentrating on the boundaries between encodings.
 func texts() *rapid.Generator[string] {
 	long := func(n int) *rapid.Generator[string] {
 		return rapid.Custom(func(t *rapid.T) string {
@@ -42,7 +42,7 @@ func build(elems ...string) Pack {
 	return p
 }
 
-// text reads the element at off.
+// text returns the element at off as a string.
 func text(p Pack, off int) string { return string(p.Get(off).Append(nil)) }
 
 func forward(p Pack) []string {
@@ -62,7 +62,7 @@ func backward(p Pack) []string {
 	return got
 }
 
-// The layout is shared with dumps, so it is pinned byte for byte.
+// TestLayout pins the layout byte for byte, because RDB files use the same format.
 func TestLayout(t *testing.T) {
 	p := build("", "ab", "127", "128", "-1", "-32768", "8388607", "-2147483648", "2147483648")
 	want := "2b000000" + "0900" + "80" + "01" + "826162" + "03" + "7f" + "01" + "c080" + "02" + "dfff" + "02" +
@@ -92,7 +92,7 @@ func TestEncodingBounds(t *testing.T) {
 		}
 		p := build("x", c.text, "y")
 		if !Valid(p) || text(p, p.Seek(1)) != c.text || text(p, p.Prev(p.Last())) != c.text {
-			t.Errorf("%.20s (%d bytes) does not read back", c.text, len(c.text))
+			t.Errorf("%.20s (%d bytes) does not round-trip", c.text, len(c.text))
 		}
 	}
 }
@@ -225,40 +225,41 @@ func TestCountBeyondHeader(t *testing.T) {
 	}
 }
 
-// A loaded pack may hold an integer as a string; it is found all the same.
+// TestFindIntegerStoredAsString verifies that Find matches an integer that is encoded as a string, which can occur in a
+// loaded pack.
 func TestFindIntegerStoredAsString(t *testing.T) {
 	p := FromEntries(nil, []byte{enc6Str | 1, '5', 2, enc6Str | 1, 'a', 2}, 2)
 	if !Valid(p) || p.Find(p.First(), []byte("5"), 0) != headerLen || p.Find(p.First(), []byte("a"), 0) != headerLen+3 {
-		t.Error("not found")
+		t.Error("element not found")
 	}
 	if New().Find(New().First(), []byte("5"), 0) != None {
-		t.Error("found in an empty pack")
+		t.Error("found an element in an empty pack")
 	}
 }
 
 func TestValidRejectsMalformed(t *testing.T) {
 	base := build("a", "bc", "300", strings.Repeat("x", 70))
 	if !Valid(base) || !Valid(New()) {
-		t.Fatal("a pack of our own is refused")
+		t.Fatal("Valid rejected a well-formed pack")
 	}
 	for i := range base {
 		if Valid(base[:i]) {
-			t.Errorf("accepted when cut to %d bytes", i)
+			t.Errorf("accepted a pack truncated to %d bytes", i)
 		}
 	}
 	entry := func(b ...byte) []byte { return FromEntries(nil, b, 1) }
 	for name, b := range map[string][]byte{
-		"no encoding":         entry(0xf5, 1),
-		"end inside":          entry(eof, 1),
-		"string past the end": entry(enc6Str|9, 'a', 2),
-		"12 bits cut":         entry(enc12Str),
-		"32 bits cut":         entry(enc32Str, 1),
-		"32 bits huge":        entry(enc32Str, 0xff, 0xff, 0xff, 0xff, 5),
-		"backward length":     entry(enc6Str|1, 'a', 3),
-		"backward overlong":   entry(enc6Str|1, 'a', 0, 0x82),
-		"no backward length":  entry(5),
-		"count too high":      FromEntries(nil, []byte{5, 1}, 2),
-		"count too low":       FromEntries(nil, []byte{5, 1}, 0),
+		"unknown encoding":         entry(0xf5, 1),
+		"early terminator":         entry(eof, 1),
+		"string past the end":      entry(enc6Str|9, 'a', 2),
+		"truncated 12-bit length":  entry(enc12Str),
+		"truncated 32-bit length":  entry(enc32Str, 1),
+		"huge 32-bit length":       entry(enc32Str, 0xff, 0xff, 0xff, 0xff, 5),
+		"wrong backward length":    entry(enc6Str|1, 'a', 3),
+		"overlong backward length": entry(enc6Str|1, 'a', 0, 0x82),
+		"missing backward length":  entry(5),
+		"count too high":           FromEntries(nil, []byte{5, 1}, 2),
+		"count too low":            FromEntries(nil, []byte{5, 1}, 0),
 	} {
 		if Valid(b) {
 			t.Errorf("%s: accepted % x", name, b)
@@ -271,11 +272,11 @@ func TestMemoryOverhead(t *testing.T) {
 	for i := range 200 {
 		p = p.Append([]byte("value" + strconv.Itoa(i)))
 		if p.MemBytes() > len(p)*3/2+16 {
-			t.Fatalf("%d bytes kept for %d", p.MemBytes(), len(p))
+			t.Fatalf("%d bytes allocated for %d used", p.MemBytes(), len(p))
 		}
 	}
 	if p = p.DeleteRange(1, 199); p.MemBytes() > 2*len(p)+shrinkSlack {
-		t.Errorf("%d bytes kept for %d after deletion", p.MemBytes(), len(p))
+		t.Errorf("%d bytes allocated for %d used after deletion", p.MemBytes(), len(p))
 	}
 }
 
@@ -285,7 +286,8 @@ func TestFits(t *testing.T) {
 	}
 }
 
-// redis's DUMP of a small hash is a type byte, a length and the listpack.
+// TestLayoutAgainstRedisDump compares packs with Redis's DUMP of a small hash, which holds a type byte, a length and
+// the listpack.
 func TestLayoutAgainstRedisDump(t *testing.T) {
 	o := startOracle(t)
 	const hashListpack = 16
@@ -305,10 +307,10 @@ func TestLayoutAgainstRedisDump(t *testing.T) {
 		o.reply()
 		dump := []byte(o.reply())
 		if dump[0] != hashListpack {
-			t.Fatalf("type %d", dump[0])
+			t.Fatalf("unexpected RDB type %d", dump[0])
 		}
 		if !bytes.Contains(dump, p) {
-			t.Fatalf("%.30q: redis's bytes differ from % x", fields, []byte(p))
+			t.Fatalf("%.30q: Redis's encoding differs from % x", fields, []byte(p))
 		}
 	}
 }
@@ -328,7 +330,7 @@ func FuzzValid(f *testing.F) {
 		}
 		for i, s := range fwd {
 			if off := p.Find(p.First(), []byte(s), 0); off == None || text(p, off) != s || text(p, p.Seek(i)) != s {
-				t.Fatalf("%q at %d is not found", s, i)
+				t.Fatalf("%q at index %d not found", s, i)
 			}
 		}
 		if p = p.Append([]byte("tail")).Prepend([]byte("-1")); !Valid(p) {

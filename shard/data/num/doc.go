@@ -1,15 +1,13 @@
-// Package num reads and writes numbers exactly as Redis 7.0 does.
+// Package num parses and formats numbers exactly as Redis 7.0 does.
 //
-// Redis has three notions of a number that a client can see, and each has one
-// reader and one writer here:
+// Redis exposes three kinds of numbers to clients:
 //
-//   - integers (INCR, list and set encodings): ParseInt, AppendInt, IntLen;
-//   - doubles (scores, coordinates): ParseFloat, AppendFloat17 for replies,
-//     AppendDouble for the form that is stored, AppendHuman for plain decimals;
-//   - long doubles (INCRBYFLOAT, HINCRBYFLOAT): LongDouble, the 80-bit format of
-//     x87, whose 64-bit mantissa decides which digits a client reads back.
+//   - Integers (INCR, list and set encodings): ParseInt, AppendInt and IntLen.
+//   - Doubles (scores, coordinates): ParseFloat, with AppendFloat17 for replies, AppendDouble for the stored form and
+//     AppendHuman for plain decimals.
+//   - Long doubles (INCRBYFLOAT, HINCRBYFLOAT): LongDouble, the x87 80-bit format, whose 64-bit mantissa determines the
+//     digits that a client reads back.
 //
-// Readers are strict: the whole input is the number, or it is refused.
-// Everything is a pure function of its arguments; nothing depends on locale or
-// on the machine's floating-point unit.
+// Parsers are strict and reject any input that is not a number in its entirety. All functions are pure and do not
+// depend on the locale or on the machine's floating-point unit.
 package num

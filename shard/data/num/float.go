@@ -5,29 +5,27 @@ import (
 	"strconv"
 )
 
-// exactIntFloat bounds the integers that a float64 holds without rounding.
+// exactIntFloat is the magnitude up to which a float64 represents every integer exactly.
 const exactIntFloat = 1 << 53
 
-// floatText is a number's text split at its syntax, as C's strtod reads it.
+// floatText is a number split into its syntactic parts, following the grammar of C's strtod.
 type floatText struct {
 	neg   bool
 	inf   bool
 	hex   bool
-	hasE  bool   // an exponent part is there
+	hasE  bool   // the number has an exponent
 	whole []byte // digits before the point
 	frac  []byte // digits after the point
 	exp   int    // exponent, clipped to ±maxExp
 }
 
-// maxExp clips written exponents: large enough that with any mantissa the
-// reader can meet the value is out of range either way, small enough never to
-// overflow when digit counts are added.
+// maxExp is the limit to which written exponents are clamped. It is large enough that the value is out of range for any
+// possible mantissa, and small enough that adding digit counts cannot overflow.
 const maxExp = 1 << 40
 
-// ParseFloat reads b as a double as Redis reads a score: anything strtod takes
-// (signs, "inf" and "infinity" in any case, hexadecimal, bare points) as long as
-// it is the whole of b. Refused: NaN, leading space, trailing bytes, overflow,
-// and a non-zero number so small that it would become zero.
+// ParseFloat parses b the way Redis parses a score. It accepts anything that strtod consumes entirely, including signs,
+// "inf" and "infinity" in any case, hexadecimal, and a leading or trailing decimal point. It rejects NaN, leading white
+// space, trailing bytes, overflow, and non-zero numbers that underflow to zero.
 func ParseFloat(b []byte) (v float64, ok bool) {
 	if i, ok := ParseInt(b); ok && -exactIntFloat <= i && i <= exactIntFloat {
 		return float64(i), true
@@ -44,7 +42,7 @@ func ParseFloat(b []byte) (v float64, ok bool) {
 	}
 	s := string(b)
 	if t.hex && !t.hasE {
-		s += "p0" // the standard library insists on an exponent, strtod does not
+		s += "p0" // strconv requires an exponent, but strtod does not
 	}
 	v, err := strconv.ParseFloat(s, 64)
 	if err != nil || (v == 0 && !t.isZero()) {
@@ -65,8 +63,7 @@ func allZero(digits []byte) bool {
 	return true
 }
 
-// scanFloat splits b; ok is false where strtod would not take all of b or would
-// answer NaN.
+// scanFloat splits b into its parts. ok is false if strtod would not consume all of b or would return NaN.
 func scanFloat(b []byte) (t floatText, ok bool) {
 	if len(b) > 0 && (b[0] == '+' || b[0] == '-') {
 		t.neg = b[0] == '-'
@@ -109,7 +106,7 @@ func cutDigits(b []byte, hex bool) (digits, rest []byte) {
 	return b, nil
 }
 
-// scanExponent reads an optionally signed run of digits, clipped to ±maxExp.
+// scanExponent parses an optionally signed run of digits, clamped to ±maxExp.
 func scanExponent(b []byte) (e int, ok bool) {
 	neg := false
 	if len(b) > 0 && (b[0] == '+' || b[0] == '-') {
@@ -152,18 +149,18 @@ func equalFold(b []byte, s string) bool {
 	return true
 }
 
-// AppendFloat17 appends v as Redis replies a double, in RESP2 and RESP3: 17
-// significant digits as C's %.17g writes them, or inf and -inf.
+// AppendFloat17 appends v in the format that Redis uses for doubles in RESP2 and RESP3 replies: 17 significant digits,
+// like C's %.17g, or inf and -inf.
 func AppendFloat17(dst []byte, v float64) []byte {
-	// Below 1e17 an integer has at most 17 digits, so %.17g writes it plainly.
+	// An integer below 1e17 has at most 17 digits, so %.17g prints it without an exponent.
 	if v == math.Trunc(v) && math.Abs(v) < 1e17 && !isNegZero(v) {
 		return AppendInt(dst, int64(v))
 	}
 	return appendG17(dst, v)
 }
 
-// AppendDouble appends v as Redis stores a score in a compact encoding: as
-// AppendFloat17, but every integer up to 2^62 in plain digits.
+// AppendDouble appends v in the format that Redis uses for scores in compact encodings. It is like AppendFloat17,
+// except that integers up to 2^62 are written without an exponent.
 func AppendDouble(dst []byte, v float64) []byte {
 	const limit = 1 << 62
 	if -limit <= v && v <= limit && v == math.Trunc(v) && !isNegZero(v) {
@@ -184,9 +181,8 @@ func appendG17(dst []byte, v float64) []byte {
 	return strconv.AppendFloat(dst, v, 'g', 17, 64)
 }
 
-// AppendHuman appends v as plain decimal digits without exponent, 17 of them
-// after the point, trailing zeros dropped: the form of GEOPOS and, for long
-// doubles, of INCRBYFLOAT. Infinities are inf and -inf.
+// AppendHuman appends v in fixed-point notation with 17 fractional digits and trailing zeros removed. This is the
+// format of GEOPOS and, for long doubles, of INCRBYFLOAT. Infinities are written as inf and -inf.
 func AppendHuman(dst []byte, v float64) []byte {
 	if math.IsInf(v, 0) || math.IsNaN(v) {
 		return appendG17(dst, v)
@@ -195,11 +191,11 @@ func AppendHuman(dst []byte, v float64) []byte {
 	return trimHuman(strconv.AppendFloat(dst, v, 'f', humanDigits, 64), start)
 }
 
-// humanDigits is the number of digits after the point before zeros are dropped.
+// humanDigits is the number of fractional digits before trailing zeros are removed.
 const humanDigits = 17
 
-// trimHuman drops the trailing zeros of the fixed-point number in dst[start:],
-// its point when nothing follows it, and the sign of a zero.
+// trimHuman removes trailing zeros from the fixed-point number in dst[start:]. It also removes a trailing decimal point
+// and the sign of a zero.
 func trimHuman(dst []byte, start int) []byte {
 	n := len(dst)
 	for dst[n-1] == '0' {

@@ -5,14 +5,12 @@ import (
 	"strconv"
 )
 
-// MaxIntLen is the length in bytes of the longest integer ParseInt can accept,
-// that of -9223372036854775808.
+// MaxIntLen is the length in bytes of the longest integer that ParseInt accepts, -9223372036854775808.
 const MaxIntLen = 20
 
-// ParseInt reads b as a canonical signed 64-bit decimal: no plus sign, no
-// leading zero, no space, no "-0", nothing before or after. A string it accepts
-// is byte for byte what AppendInt writes, so such a string may be stored as a
-// number. ok is false for everything else, overflow included.
+// ParseInt parses b as a canonical signed 64-bit decimal, with no plus sign, leading zeros, white space, "-0" or other
+// extra bytes. An accepted string is exactly what AppendInt writes, so it can be stored as a number. ok is false for
+// any other input, including overflow.
 func ParseInt(b []byte) (v int64, ok bool) {
 	if len(b) == 0 || len(b) > MaxIntLen {
 		return 0, false
@@ -39,7 +37,7 @@ func ParseInt(b []byte) (v int64, ok bool) {
 	return int64(-u), true
 }
 
-// parseDigits reads a run of decimal digits into 64 unsigned bits.
+// parseDigits parses a run of decimal digits as a uint64.
 func parseDigits(b []byte) (u uint64, ok bool) {
 	for i, c := range b {
 		d := c - '0'
@@ -58,7 +56,7 @@ func parseDigits(b []byte) (u uint64, ok bool) {
 // AppendInt appends the decimal form of v to dst.
 func AppendInt(dst []byte, v int64) []byte { return strconv.AppendInt(dst, v, 10) }
 
-// IntLen returns how many bytes AppendInt would append for v, 1 to MaxIntLen.
+// IntLen returns the number of bytes that AppendInt appends for v, from 1 to MaxIntLen.
 func IntLen(v int64) int {
 	n, u := 1, uint64(v)
 	if v < 0 {

@@ -7,36 +7,36 @@ import (
 	"strconv"
 )
 
-// The shape of x87's 80-bit extended format.
+// Parameters of the x87 80-bit extended format.
 const (
 	longMantissa = 64
-	// longMaxExp: every finite value is below 2^longMaxExp.
+	// Every finite value is below 2^longMaxExp.
 	longMaxExp = 16384
-	// longMinExp: 2^longMinExp is the smallest value above zero.
+	// The smallest positive value is 2^longMinExp.
 	longMinExp = -16445
-	// topBit is set in the mantissa of every value but 0.
+	// topBit is set in the mantissa of every non-zero value.
 	topBit = 1 << (longMantissa - 1)
 )
 
-// maxLongText is the longest text that Redis reads as a long double, in bytes.
+// maxLongText is the length in bytes of the longest string that Redis parses as a long double.
 const maxLongText = 5*1024 - 1
 
-// ErrNaNOrInf says that a sum is not a finite number.
+// ErrNaNOrInf means that a sum is not a finite number.
 var ErrNaNOrInf = errors.New("increment would produce NaN or Infinity")
 
-// ErrNotFloat says that a text is not a long double.
+// ErrNotFloat means that a string is not a valid long double.
 var ErrNotFloat = errors.New("value is not a valid float")
 
-// LongDouble is a value of x87's 80-bit format, infinities included, never NaN:
-// mant × 2^exp. The zero value is 0.
+// LongDouble is the value mant × 2^exp in the x87 80-bit format. It may be infinite but is never NaN. The zero value is
+// 0.
 type LongDouble struct {
 	mant     uint64
 	exp      int
 	neg, inf bool
 }
 
-// ParseLongDouble reads b under ParseFloat's rules with a long double's range
-// and precision, at most 5119 bytes.
+// ParseLongDouble is like ParseFloat, but with the range and precision of a long double. b may be at most 5119 bytes
+// long.
 func ParseLongDouble(b []byte) (v LongDouble, ok bool) {
 	if len(b) > maxLongText {
 		return v, false
@@ -52,7 +52,7 @@ func ParseLongDouble(b []byte) (v LongDouble, ok bool) {
 	return v, t.setLong(&v)
 }
 
-// LongDoubleFromInt returns n, exactly.
+// LongDoubleFromInt converts n exactly.
 func LongDoubleFromInt(n int64) LongDouble {
 	v := LongDouble{mant: uint64(n), neg: n < 0}
 	if v.neg {
@@ -68,8 +68,8 @@ func LongDoubleFromInt(n int64) LongDouble {
 // IsInf reports whether v is infinite.
 func (v *LongDouble) IsInf() bool { return v.inf }
 
-// AddLong appends a+b, rounded as x87 rounds it and written as Redis writes it
-// (17 digits after the point, trailing zeros dropped), or returns ErrNaNOrInf.
+// AddLong appends a+b, rounded like x87 arithmetic and formatted like Redis, with 17 fractional digits and trailing
+// zeros removed. It returns ErrNaNOrInf if the sum is not finite.
 func AddLong(dst []byte, a, b *LongDouble) ([]byte, error) {
 	if a.inf || b.inf {
 		return dst, ErrNaNOrInf
@@ -81,9 +81,8 @@ func AddLong(dst []byte, a, b *LongDouble) ([]byte, error) {
 	return sum.append(dst), nil
 }
 
-// AddLongDouble is AddLong on texts: what INCRBYFLOAT stores when the old value
-// is a and the increment is b. It returns ErrNotFloat when either text is no
-// long double, and ErrNaNOrInf.
+// AddLongDouble is like AddLong for operands in text form. It appends what INCRBYFLOAT stores for the old value a and
+// the increment b. It returns ErrNotFloat if an operand is invalid, and ErrNaNOrInf if the sum is not finite.
 func AddLongDouble(dst, a, b []byte) ([]byte, error) {
 	x, ok := ParseLongDouble(a)
 	if !ok {
@@ -96,7 +95,7 @@ func AddLongDouble(dst, a, b []byte) ([]byte, error) {
 	return AddLong(dst, &x, &y)
 }
 
-// plus returns a+b of finite values, rounded to nearest even.
+// add returns a+b for finite values, rounded to nearest even.
 func (a *LongDouble) add(b *LongDouble) LongDouble {
 	if a.mant == 0 || b.mant != 0 && (a.exp < b.exp || a.exp == b.exp && a.mant < b.mant) {
 		a, b = b, a
@@ -104,7 +103,7 @@ func (a *LongDouble) add(b *LongDouble) LongDouble {
 	if b.mant == 0 {
 		return *a
 	}
-	// hi:lo is what stands at a's place; lost tells that there was more of b behind it.
+	// hi:lo is b aligned to a's exponent. lost is set if non-zero bits were shifted out.
 	hi, lo, lost := shiftRight(b.mant, 0, uint(a.exp-b.exp))
 	sum := LongDouble{neg: a.neg, exp: a.exp}
 	if a.neg == b.neg {
@@ -116,8 +115,8 @@ func (a *LongDouble) add(b *LongDouble) LongDouble {
 		}
 	} else {
 		var borrow uint64
-		if lost { // a little less than lo
-			lo++ // never wraps: lost bits came past others, which are not all set
+		if lost { // b is slightly larger than hi:lo
+			lo++ // cannot wrap, because the shift that lost bits also cleared the top bit of lo
 		}
 		lo, borrow = bits.Sub64(0, lo, 0)
 		if hi, _ = bits.Sub64(a.mant, hi, borrow); hi|lo == 0 {
@@ -134,7 +133,7 @@ func (a *LongDouble) add(b *LongDouble) LongDouble {
 	return sum
 }
 
-// shiftRight returns hi:lo / 2^n, and whether bits that are set were lost.
+// shiftRight returns hi:lo / 2^n and reports whether any non-zero bits were shifted out.
 func shiftRight(hi, lo uint64, n uint) (uint64, uint64, bool) {
 	switch {
 	case n == 0:
@@ -147,7 +146,7 @@ func shiftRight(hi, lo uint64, n uint) (uint64, uint64, bool) {
 	return 0, 0, hi|lo != 0
 }
 
-// round sets the mantissa to m, or up to the next.
+// round sets the mantissa to m, or to m+1 if up is set.
 func (v *LongDouble) round(m uint64, up bool) {
 	if up {
 		m++
@@ -159,11 +158,11 @@ func (v *LongDouble) round(m uint64, up bool) {
 	v.mant = m
 }
 
-// tenTo17 is how many parts of a whole humanDigits digits tell apart.
+// tenTo17 is 10^humanDigits.
 const tenTo17 = 1e17
 
-// append appends a finite v with humanDigits digits after the point, rounded to nearest
-// even, less their trailing zeros.
+// append appends a finite v with humanDigits fractional digits, rounded to nearest even and with trailing zeros
+// removed.
 func (v *LongDouble) append(dst []byte) []byte {
 	if v.exp > 0 {
 		n := new(big.Int).SetUint64(v.mant)
@@ -172,7 +171,7 @@ func (v *LongDouble) append(dst []byte) []byte {
 		}
 		return n.Append(dst, 10)
 	}
-	places := uint(-v.exp) // of the mantissa that are behind the point
+	places := uint(-v.exp) // number of fractional bits in the mantissa
 	whole := v.mant >> places
 	frac := v.mant - whole<<places
 	if places < longMantissa {
@@ -194,7 +193,7 @@ func (v *LongDouble) append(dst []byte) []byte {
 		return dst
 	}
 	point := len(dst)
-	dst = strconv.AppendUint(dst, tenTo17+digits, 10) // its first 1 is where the point comes
+	dst = strconv.AppendUint(dst, tenTo17+digits, 10) // the leading 1 is replaced by the decimal point
 	dst[point] = '.'
 	return trimHuman(dst, point)
 }

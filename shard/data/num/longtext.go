@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	// longMaxDigits is above the decimal exponent of any long double, so a number whose
-	// first digit is further out is refused before any big arithmetic.
+	// longMaxDigits exceeds the decimal exponent of every long double. It is used to reject numbers that are far out of
+	// range before doing any big-number arithmetic.
 	longMaxDigits = 5000
-	// shortDigits is how many digits fit in two words, and shortFrac how many of them may
-	// stand behind the point, so that their power of ten fits in one.
+	// shortDigits is the number of digits that fit in two words. shortFrac is the number of those that may be
+	// fractional, so that the corresponding power of ten fits in one word.
 	shortDigits = 38
 	shortFrac   = 19
 )
 
-// setShort sets v's absolute value to a decimal text's, which is not 0, rounded to nearest
-// even. ok is false if it is too long for that, or has an exponent.
+// setShort sets the magnitude of v to the non-zero decimal number t, rounded to nearest even. ok is false if t is too
+// long for this fast path or has an exponent.
 func (t *floatText) setShort(v *LongDouble) (ok bool) {
 	if t.hex || t.hasE || len(t.whole)+len(t.frac) > shortDigits || len(t.frac) > shortFrac {
 		return false
@@ -39,9 +39,9 @@ func (t *floatText) setShort(v *LongDouble) (ok bool) {
 	return true
 }
 
-// setQuotient sets v's absolute value to hi:lo / den, neither of which is 0.
+// setQuotient sets the magnitude of v to hi:lo / den. Neither operand may be 0.
 func (v *LongDouble) setQuotient(hi, lo, den uint64) {
-	// Both are shifted until their first bit is set, so the quotient has 64 bits or 65.
+	// Both operands are normalized, so the quotient has 64 or 65 bits.
 	if v.exp = 64; hi == 0 {
 		v.exp, hi, lo = 0, lo, 0
 	}
@@ -54,12 +54,12 @@ func (v *LongDouble) setQuotient(hi, lo, den uint64) {
 		v.exp++
 	}
 	m, rest := bits.Div64(hi, lo, den)
-	half := den - rest // rest is more than half of den if it is more than this
+	half := den - rest // rest > half is equivalent to rest > den/2
 	v.round(m, rest+lost > half || rest+lost == half && m&1 != 0)
 }
 
-// setLong sets v's absolute value to the text's, which is not 0, rounded once to nearest
-// even. ok is false when it is out of range: infinite, or zero without being zero.
+// setLong sets the magnitude of v to the non-zero number t, rounded once to nearest even. ok is false on overflow and
+// on underflow to zero.
 func (t *floatText) setLong(v *LongDouble) (ok bool) {
 	z := new(big.Float).SetPrec(longMantissa)
 	digits := slices.Concat(t.whole, t.frac)
@@ -69,7 +69,7 @@ func (t *floatText) setLong(v *LongDouble) (ok bool) {
 	}
 	exp := t.exp - perDigit*len(t.frac)
 	first := len(digits) - leadingZeros(digits)
-	// For hexadecimal the exponent counts bits, else decimal digits.
+	// The exponent counts bits for hexadecimal input and digits for decimal input.
 	if top := exp + perDigit*first; top > 4*longMaxDigits || top < -4*longMaxDigits {
 		return false
 	}

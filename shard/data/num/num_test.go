@@ -28,7 +28,7 @@ func TestParseInt(t *testing.T) {
 		"99999999999999999999", "-99999999999999999999", "100000000000000000000", strings.Repeat("9", 400),
 	} {
 		if got, ok := ParseInt([]byte(s)); ok {
-			t.Errorf("ParseInt(%q) = %d, want refusal", s, got)
+			t.Errorf("ParseInt(%q) = %d, want failure", s, got)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func TestIntLenAtPowersOfTen(t *testing.T) {
 	}
 }
 
-// ParseInt accepts exactly the texts that the standard library writes.
+// TestParseIntAcceptsOnlyCanonical verifies that ParseInt accepts exactly the strings that strconv.FormatInt produces.
 func TestParseIntAcceptsOnlyCanonical(t *testing.T) {
 	gen := rapid.StringMatching(`[-+ 0]?[0-9]{0,21}`)
 	rapid.Check(t, func(t *rapid.T) {
@@ -97,7 +97,7 @@ func TestParseFloat(t *testing.T) {
 		"1e99999999999999999999", "1e-99999999999999999999", "0x1p99999",
 	} {
 		if got, ok := ParseFloat([]byte(s)); ok {
-			t.Errorf("ParseFloat(%q) = %v, want refusal", s, got)
+			t.Errorf("ParseFloat(%q) = %v, want failure", s, got)
 		}
 	}
 }
@@ -160,7 +160,7 @@ func TestAddLongDouble(t *testing.T) {
 		{"1", "-1", "0", nil},
 		{"-0", "-0", "0", nil},
 		{"-1e-30", "0", "0", nil},
-		{"1e15", "0.1", "1000000000000000.09997558593750000", nil}, // trimmed below
+		{"1e15", "0.1", "1000000000000000.09997558593750000", nil}, // trailing zeros are trimmed below
 		{"9223372036854775807", "1", "9223372036854775808", nil},
 		{"0x10", "1", "17", nil},
 		{nines, "0", "", nil},
@@ -191,7 +191,7 @@ func TestAddLongDouble(t *testing.T) {
 			t.Errorf("%.30s + %.30s = %q, want %q", c.a, c.b, got, want)
 		}
 		if c.err != nil && string(got) != "x" {
-			t.Errorf("%.30s + %.30s: error left %q in dst", c.a, c.b, got)
+			t.Errorf("%.30s + %.30s: dst is %q after an error", c.a, c.b, got)
 		}
 	}
 }
@@ -206,8 +206,8 @@ func TestLongDoubleFromInt(t *testing.T) {
 	}
 }
 
-// TestLongDoubleAgainstBig adds numbers whose bits meet in every way, and divides what rounds
-// to either side, as math/big does.
+// TestLongDoubleAgainstBig compares addition, formatting and division with math/big, using operands that overlap at
+// every bit offset and quotients that round in both directions.
 func TestLongDoubleAgainstBig(t *testing.T) {
 	mants := rapid.Custom(func(t *rapid.T) uint64 {
 		m := rapid.Uint64().Draw(t, "mantissa")
@@ -231,7 +231,7 @@ func TestLongDoubleAgainstBig(t *testing.T) {
 		}
 		text := trimHuman(want.Append(nil, 'f', humanDigits), 0)
 		if got, err := AddLong(nil, &a, &b); err != nil || string(got) != string(text) {
-			t.Errorf("%v + %v is written as %s, want %s", a, b, got, text)
+			t.Errorf("%v + %v is formatted as %s, want %s", a, b, got, text)
 		}
 		var q LongDouble
 		hi, lo, den := a.mant>>rapid.IntRange(0, 64).Draw(t, "hi"), rapid.Uint64Min(1).Draw(t, "lo"), b.mant>>rapid.IntRange(0, 63).Draw(t, "den")
@@ -244,7 +244,7 @@ func TestLongDoubleAgainstBig(t *testing.T) {
 	})
 }
 
-// numberTexts draws numbers and near-numbers in every form strtod knows.
+// numberTexts generates valid and almost valid numbers in every form that strtod accepts.
 func numberTexts() *rapid.Generator[string] {
 	return rapid.OneOf(
 		rapid.StringMatching(`[-+]?[0-9]{1,19}`),
@@ -263,8 +263,7 @@ const oracleBatch = 200
 func TestFloatAgainstRedis(t *testing.T) {
 	o := startOracle(t)
 	gen := rapid.SliceOfN(numberTexts(), oracleBatch, oracleBatch)
-	// A member over 64 bytes keeps redis's set out of the compact encoding,
-	// which drops the sign of a zero score.
+	// A member longer than 64 bytes keeps Redis from using a listpack, which would drop the sign of a zero score.
 	member := strings.Repeat("m", 65)
 	for seed := range 25 {
 		texts := gen.Example(seed)
@@ -276,9 +275,9 @@ func TestFloatAgainstRedis(t *testing.T) {
 			added, score := o.reply(), o.reply()
 			v, ok := ParseFloat([]byte(s))
 			if ok != (added == "1") {
-				t.Errorf("ParseFloat(%q) accepted %v, redis said %q", s, ok, added)
+				t.Errorf("ParseFloat(%q): ok = %v, but Redis replied %q", s, ok, added)
 			} else if got := string(AppendFloat17(nil, v)); ok && got != score {
-				t.Errorf("%q: score %q, redis %q", s, got, score)
+				t.Errorf("%q: got score %q, Redis has %q", s, got, score)
 			}
 		}
 	}
@@ -300,7 +299,7 @@ func TestLongDoubleAgainstRedis(t *testing.T) {
 				got = []byte("-ERR " + err.Error())
 			}
 			if string(got) != want {
-				t.Errorf("%q + %q = %q, redis %q", texts[i], texts[i+1], got, want)
+				t.Errorf("%q + %q = %q, Redis has %q", texts[i], texts[i+1], got, want)
 			}
 		}
 	}

@@ -2,20 +2,20 @@ package quicklist
 
 import "github.com/troupedb/troupe/shard/data/listpack"
 
-// Cursor names an element of a list, or none.
+// Cursor points to an element of a list. The zero Cursor is invalid.
 type Cursor struct {
 	n  *node
 	at int // offset of the element in the node's buffer
 }
 
-// Front returns a cursor at the first element, invalid when there is none.
+// Front returns a cursor at the first element. The cursor is invalid if the list is empty.
 func (l *List) Front() Cursor { return atFirst(l.head) }
 
-// Back returns a cursor at the last element, invalid when there is none.
+// Back returns a cursor at the last element. The cursor is invalid if the list is empty.
 func (l *List) Back() Cursor { return atLast(l.tail) }
 
-// Index returns a cursor at element i, from the end for negative i (-1 is the
-// last), invalid when there is no such element.
+// Index returns a cursor at element i. A negative i counts from the end, where -1 is the last element. The cursor is
+// invalid if i is out of range.
 func (l *List) Index(i int) Cursor {
 	if i < 0 {
 		i += l.length
@@ -44,14 +44,13 @@ func atLast(n *node) Cursor {
 	return Cursor{n: n, at: len(n.buf) - n.sizeBefore(len(n.buf))}
 }
 
-// Valid reports whether the cursor is at an element. The methods below need a
-// valid one.
+// Valid reports whether the cursor points to an element. All other methods require a valid cursor.
 func (c *Cursor) Valid() bool { return c.n != nil }
 
 // Value returns the element.
 func (c *Cursor) Value() listpack.Value { return c.n.value(c.at) }
 
-// Next moves to the following element; behind the last the cursor is invalid.
+// Next moves to the next element. The cursor becomes invalid after the last one.
 func (c *Cursor) Next() {
 	c.at += c.n.sizeAt(c.at)
 	if c.at == len(c.n.buf) {
@@ -59,7 +58,7 @@ func (c *Cursor) Next() {
 	}
 }
 
-// Prev moves to the element before; before the first the cursor is invalid.
+// Prev moves to the previous element. The cursor becomes invalid before the first one.
 func (c *Cursor) Prev() {
 	if c.at == int(c.n.lo) {
 		*c = atLast(c.n.prev)
@@ -68,13 +67,13 @@ func (c *Cursor) Prev() {
 	c.at -= c.n.sizeBefore(c.at)
 }
 
-// InsertBefore adds b before the element at c; c is stale then.
+// InsertBefore inserts b before the element at c, and invalidates c.
 func (l *List) InsertBefore(c Cursor, b []byte) { l.insertAt(c.n, c.at, b) }
 
-// InsertAfter adds b behind the element at c; c is stale then.
+// InsertAfter inserts b after the element at c, and invalidates c.
 func (l *List) InsertAfter(c Cursor, b []byte) { l.insertAt(c.n, c.at+c.n.sizeAt(c.at), b) }
 
-// Replace changes the element at c to b; c is stale then.
+// Replace replaces the element at c with b, and invalidates c.
 func (l *List) Replace(c Cursor, b []byte) {
 	n, e := c.n, listpack.Str(b)
 	size, old := e.Size(), n.sizeAt(c.at)
@@ -99,7 +98,7 @@ func (l *List) Replace(c Cursor, b []byte) {
 	}
 }
 
-// Delete removes the element at c and moves c to the one behind it.
+// Delete removes the element at c and moves c to the next element.
 func (l *List) Delete(c *Cursor) {
 	next := c.n.next
 	rel, emptied := l.remove(c)
@@ -111,7 +110,7 @@ func (l *List) Delete(c *Cursor) {
 	}
 }
 
-// DeleteBackward removes the element at c and moves c to the one before it.
+// DeleteBackward removes the element at c and moves c to the previous element.
 func (l *List) DeleteBackward(c *Cursor) {
 	prev := c.n.prev
 	rel, emptied := l.remove(c)
@@ -123,8 +122,8 @@ func (l *List) DeleteBackward(c *Cursor) {
 	c.at -= c.n.sizeBefore(c.at)
 }
 
-// remove removes the element at c; rel is where in the run it was, unless the
-// node was emptied and is gone.
+// remove removes the element at c and returns its former offset in the node's run of entries. If the node became empty,
+// it is unlinked and emptied is true.
 func (l *List) remove(c *Cursor) (rel int, emptied bool) {
 	n := c.n
 	l.length--

@@ -1,16 +1,14 @@
-// Package quicklist is a list of any length: a chain of nodes, each a run of
-// entries in listpack's encoding, so a push costs no allocation of its own and
-// a long list costs little more memory than its bytes.
+// Package quicklist implements a list of any length as a doubly linked chain of nodes. Each node holds a run of entries
+// in listpack encoding, so most pushes do not allocate and a long list uses little more memory than its contents.
 //
-//	List ─ node ⇄ node ⇄ node      node: [ room | entries | room ]
+//	List ─ node ⇄ node ⇄ node      node: [ free | entries | free ]
 //
-// A node keeps room at either end of its run, so pushing and popping at both
-// ends of the list moves no bytes. A node is as large as Redis's
-// list-max-listpack-size allows; an element larger than a whole node gets a plain
-// node of its own, as raw bytes. Indexes are found by walking the nodes' counts
-// from the nearer end.
+// A node keeps free space on both sides of its run, so pushing and popping at either end of the list normally moves no
+// bytes. The size of a node is limited by list-max-listpack-size, as in Redis. An element that is larger than a whole
+// node is stored as raw bytes in a plain node of its own. An index is located by summing node counts from the nearer
+// end.
 //
-// A Cursor names an element; any change to the list that does not go through
-// that very cursor makes it stale. Values point into the list and are good until
-// its next change; texts given to a method must not be such values.
+// A Cursor points to an element, and is invalidated by any modification that is not made through that cursor. Values
+// alias the list and are valid until its next modification, so they must not be passed back to a method that modifies
+// it.
 package quicklist

@@ -4,9 +4,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/listpack"
 )
 
-// node holds count entries in buf[lo:], at least one. What the buffer's capacity
-// has beside them, before and behind, is room. A plain node is one element, buf
-// itself, without any encoding.
+// node holds a run of count ≥ 1 entries in buf[lo:]. The rest of the buffer's capacity, before and after the run, is
+// free space. A plain node holds a single element, which is buf itself without any encoding.
 type node struct {
 	prev, next *node
 	buf        []byte
@@ -15,54 +14,52 @@ type node struct {
 	plain      bool
 }
 
-// nodeBytes is the size in bytes of a node beside its buffer, as allocated. One
-// field more would make it 64.
+// nodeBytes is the allocated size of a node, excluding its buffer. One more field would raise it to 64.
 const nodeBytes = 48
 
 const (
-	// firstGrow is the least growth in bytes of a buffer.
+	// minGrowth is the minimum number of bytes by which a buffer grows.
 	minGrowth = 16
-	// growPart: a buffer grows by this part of what it has to hold. Lists of one
-	// node may be many, so room in them counts.
+	// A buffer grows by 1/growthDivisor of its required size. The fraction is small because there may be many
+	// single-node lists, whose free space adds up.
 	growthDivisor = 4
-	// slidePart: with less than this part of its capacity free a run does not
-	// slide to the other end of its buffer but gets a larger one, lest a queue
-	// move its run at each push.
+	// If less than 1/slideDivisor of a buffer is free, the buffer grows instead of sliding its run to the other end.
+	// Otherwise a queue would move its run on every push.
 	slideDivisor = 8
-	// laterStart is the first buffer in bytes of a node beside others.
+	// initialNodeBytes is the initial buffer size of a node that is added next to existing nodes.
 	initialNodeBytes = 1024
-	// fullStart: from this many nodes on, a new node gets its whole buffer at
-	// once; it is then a small part of the list.
+	// fullSizeFromNodes is the node count from which a new node gets a full-size buffer immediately, because one buffer
+	// is then a small fraction of the list.
 	fullSizeFromNodes = 4
-	// shrinkAbove: smaller buffers are not worth giving back.
+	// shrinkAbove is the buffer size up to which shrinking is not worthwhile.
 	shrinkAbove = 128
 )
 
 func (n *node) used() int { return len(n.buf) - int(n.lo) }
 
-// back returns the room behind the run in bytes.
+// tailSpace returns the number of free bytes after the run.
 func (n *node) tailSpace() int { return cap(n.buf) - len(n.buf) }
 
-// place makes the run the bytes from lo to hi of the buffer.
+// setBounds makes buf[lo:hi] the node's run.
 func (n *node) setBounds(lo, hi int) {
 	n.lo, n.buf = uint32(lo), n.buf[:hi]
 }
 
-// alloc returns an empty buffer for at least size bytes, with all the capacity
-// that the allocator gives.
+// alloc returns an empty buffer of at least size bytes. Its capacity covers the whole block that the allocator
+// returned.
 func alloc(size int) []byte {
 	b := append([]byte(nil), make([]byte, size)...)
 	return b[:0]
 }
 
-// setBuf gives n a buffer and keeps the list's account of memory.
+// setBuf replaces the buffer of n and updates the list's memory count.
 func (l *List) setBuf(n *node, buf []byte) {
 	l.mem += cap(buf) - cap(n.buf)
 	n.buf = buf
 }
 
-// makeRoom provides for size bytes before the run (front) or behind it, where
-// there are too few.
+// reserve makes size bytes available before the run if front is set, or after it otherwise. Call it only if there is
+// not enough space on that side.
 func (l *List) reserve(n *node, size int, front bool) {
 	used, capacity := n.used(), cap(n.buf)
 	free := capacity - used
@@ -70,8 +67,8 @@ func (l *List) reserve(n *node, size int, front bool) {
 		l.growBuf(n, used+size, front)
 		return
 	}
-	// Enough room, but at the other end. A part stays there, lest pushes at
-	// both ends in turn slide the run each time.
+	// There is enough space, but on the other side. Some of it stays there, so that alternating pushes at both ends do
+	// not slide the run every time.
 	stay := free / 4
 	if free-stay < size {
 		stay = 0
@@ -84,8 +81,7 @@ func (l *List) reserve(n *node, size int, front bool) {
 	n.setBounds(lo, lo+used)
 }
 
-// growBuf moves n to a larger buffer of at least need bytes, all new room on
-// one side.
+// growBuf moves n to a larger buffer of at least need bytes, with all free space on one side.
 func (l *List) growBuf(n *node, need int, front bool) {
 	size := need + max(need/growthDivisor, minGrowth)
 	buf := alloc(max(need, min(size, int(l.limit.bytes))))
@@ -98,8 +94,8 @@ func (l *List) growBuf(n *node, need int, front bool) {
 	n.setBounds(lo, lo+used)
 }
 
-// shrink gives back most of a buffer that is mostly room. It leaves as much room
-// as there are bytes, so that neither pushes nor pops soon meet a bound again.
+// shrink reallocates a buffer that is mostly free. It leaves as much free space as is in use, so that neither pushes
+// nor pops soon cause another reallocation.
 func (l *List) shrink(n *node) {
 	used := n.used()
 	if n.plain || cap(n.buf) <= shrinkAbove || used*4 > cap(n.buf) {
@@ -110,16 +106,16 @@ func (l *List) shrink(n *node) {
 	n.lo = 0
 }
 
-// shrinkEnd is shrink for a node that is being popped empty: beside others its
-// buffer is soon gone as a whole.
+// shrinkEnd is shrink for a node that is being popped from. In a list with many nodes it does nothing, because the
+// whole buffer will soon be freed.
 func (l *List) shrinkEnd(n *node) {
 	if l.nodes < fullSizeFromNodes {
 		l.shrink(n)
 	}
 }
 
-// open makes a gap of size bytes, rel bytes into the run, and returns where it is
-// in buf. It moves the shorter part where there is room for that.
+// openGap opens a gap of size bytes at offset rel in the run and returns the gap's offset in buf. It moves the shorter
+// side if there is space to do so.
 func (l *List) openGap(n *node, rel, size int) int {
 	front := rel < n.used()-rel
 	if front && int(n.lo) < size || !front && n.tailSpace() < size {
@@ -140,7 +136,7 @@ func (l *List) openGap(n *node, rel, size int) int {
 	return at
 }
 
-// cut removes size bytes, rel bytes into the run, moving the shorter part.
+// cut removes size bytes at offset rel in the run, moving the shorter side.
 func (n *node) cut(rel, size int) {
 	lo, hi := int(n.lo), len(n.buf)
 	at := lo + rel
@@ -153,7 +149,7 @@ func (n *node) cut(rel, size int) {
 	n.setBounds(lo, hi-size)
 }
 
-// offset returns where in buf the i-th entry is, i in [0, count).
+// offset returns the offset in buf of the i-th entry. i must be in [0, count).
 func (n *node) offset(i int) int {
 	if i < int(n.count)/2 {
 		at := int(n.lo)
@@ -190,8 +186,7 @@ func (n *node) sizeBefore(at int) int {
 	return listpack.SizeBefore(n.buf[n.lo:at])
 }
 
-// newNode links an empty node with a buffer of at least size bytes behind prev;
-// nil is before the head.
+// newNode inserts an empty node with a buffer of at least size bytes after prev, or at the head if prev is nil.
 func (l *List) newNode(prev *node, size int) *node {
 	n := &node{prev: prev, next: l.head}
 	if prev != nil {
@@ -211,9 +206,8 @@ func (l *List) newNode(prev *node, size int) *node {
 	return n
 }
 
-// startSize returns the first buffer size of a node next to neighbor whose first
-// entry has size bytes. The neighbor is full, so it tells how much a node will
-// hold, be it bound by bytes or by elements.
+// startSize returns the initial buffer size for a new node next to neighbor, given the size of its first entry. The
+// neighbor is full, so it predicts how much a node will hold, whether the limit is in bytes or in elements.
 func (l *List) startSize(neighbor *node, size int) int {
 	if neighbor == nil {
 		return size
@@ -240,7 +234,7 @@ func (l *List) unlink(n *node) {
 	l.nodes--
 }
 
-// split moves the entries from at on, in the middle of n, to a new node behind it.
+// split moves the entries of n from offset at onward to a new node after n. at must be inside the run.
 func (l *List) split(n *node, at int) {
 	moved := n.buf[at:]
 	m := l.newNode(n, len(moved))

@@ -8,17 +8,16 @@ import (
 	"github.com/troupedb/troupe/shard/data/listpack"
 )
 
-// DefaultFill is Redis's default list-max-listpack-size: nodes of 8 KiB.
+// DefaultFill is Redis's default list-max-listpack-size, which means nodes of 8 KiB.
 const DefaultFill = -2
 
-// leastFill is the lowest fill that differs from those above it: nodes of 64 KiB.
+// minFill is the lowest fill, which means nodes of 64 KiB.
 const minFill = -5
 
-// countFillBytes bounds a node in bytes where the fill is a number of elements.
+// countFillBytes limits the size of a node in bytes when the fill is an element count.
 const countFillBytes = 8 << 10
 
-// List is a two-ended list of byte strings. The zero value is not a list; use
-// New.
+// List is a double-ended list of byte strings. The zero value is not valid; use New.
 type List struct {
 	head, tail *node
 	length     int
@@ -28,34 +27,36 @@ type List struct {
 	fill       int16
 }
 
-// limit bounds a node.
+// limit is the maximum size of a node.
 type limit struct {
-	bytes uint32 // of entries
+	bytes uint32 // total size of the entries
 	count uint16
 }
 
-// alone is how many bytes an element has from which on it gets a node of its own, in lists that are made from now on, and so
-// do smaller ones before which a node has no room left; 0: only what is larger than a node does.
+// plainThreshold is the size in bytes from which an element gets a plain node of its own. It applies to lists created
+// after it is set, and also limits their nodes to less than that size. If it is 0, only elements larger than a node are
+// stored in plain nodes.
 var plainThreshold atomic.Uint32
 
-// SetAlone changes that for all lists of this process, as DEBUG QUICKLIST-PACKED-THRESHOLD does.
+// SetPlainThreshold sets the process-wide size from which elements get a plain node. It implements DEBUG
+// QUICKLIST-PACKED-THRESHOLD.
 func SetPlainThreshold(bytes uint32) { plainThreshold.Store(bytes) }
 
-// IsAlone tells whether an element of so many bytes needs a node of its own because of SetAlone.
+// ExceedsPlainThreshold reports whether an element of the given size needs a plain node because of SetPlainThreshold.
 func ExceedsPlainThreshold(bytes int) bool {
 	n := plainThreshold.Load()
 	return n > 0 && bytes >= int(n)
 }
 
-// countAny is more entries than the bytes of the largest node are enough for.
+// noCountLimit is more entries than fit in the largest node.
 const noCountLimit = math.MaxUint16
 
-// listBytes is the size in bytes of a List itself, as allocated.
+// listBytes is the allocated size of a List itself.
 const listBytes = 48
 
-// New returns an empty list whose nodes hold what Redis's list-max-listpack-size
-// says: -1 to -5 are 4, 8, 16, 32 and 64 KiB a node, a positive number is so many
-// elements (within 8 KiB). Lower values count as -5, and 0 as 1.
+// New returns an empty list. fill has the meaning of Redis's list-max-listpack-size: -1 to -5 limit a node to 4, 8, 16,
+// 32 and 64 KiB, and a positive value limits it to that many elements and 8 KiB. Values below -5 are treated as -5, and
+// 0 as 1.
 func New(fill int) *List {
 	fill = min(max(fill, minFill), math.MaxInt16)
 	l := &List{fill: int16(fill), limit: limit{bytes: countFillBytes, count: uint16(max(fill, 1))}}
@@ -68,20 +69,20 @@ func New(fill int) *List {
 	return l
 }
 
-// Fill returns what New was given, within the bounds it names.
+// Fill returns the fill that was passed to New, clamped to its valid range.
 func (l *List) Fill() int { return int(l.fill) }
 
 // Len returns the number of elements.
 func (l *List) Len() int { return l.length }
 
-// MemBytes returns the bytes that the list keeps allocated.
+// MemBytes returns the number of bytes allocated for the list.
 func (l *List) MemBytes() int { return listBytes + l.mem }
 
-// Nodes returns how many nodes a list has.
+// Nodes returns the number of nodes.
 func (l *List) Nodes() int { return int(l.nodes) }
 
-// EachNode calls f with the entries of each node and their number, from the node on that begins
-// with element i, until f returns false. A plain node is one element, without any encoding.
+// EachNode calls f with the encoded entries of each node and their count, starting at the node that begins with element
+// i, until f returns false. For a plain node, entries is a single element without any encoding.
 func (l *List) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {
 	if i >= l.length {
 		return
@@ -91,7 +92,7 @@ func (l *List) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {
 	}
 }
 
-// PushBack adds b behind the last element.
+// PushBack adds b after the last element.
 func (l *List) PushBack(b []byte) {
 	e := listpack.Str(b)
 	size := e.Size()
@@ -135,8 +136,7 @@ func (l *List) PushFront(b []byte) {
 	l.length++
 }
 
-// PopFront removes the first element and returns it; ok is false when there is
-// none.
+// PopFront removes and returns the first element. ok is false if the list is empty.
 func (l *List) PopFront() (v listpack.Value, ok bool) {
 	n := l.head
 	if n == nil {
@@ -153,8 +153,7 @@ func (l *List) PopFront() (v listpack.Value, ok bool) {
 	return v, true
 }
 
-// PopBack removes the last element and returns it; ok is false when there is
-// none.
+// PopBack removes and returns the last element. ok is false if the list is empty.
 func (l *List) PopBack() (v listpack.Value, ok bool) {
 	n := l.tail
 	if n == nil {
@@ -172,7 +171,7 @@ func (l *List) PopBack() (v listpack.Value, ok bool) {
 	return v, true
 }
 
-// admits reports whether an entry of size bytes may join n.
+// fits reports whether an entry of size bytes can be added to n.
 func (l *List) fits(n *node, size int) bool {
 	return !n.plain && n.used()+size <= int(l.limit.bytes) && n.count < l.limit.count
 }
@@ -180,20 +179,20 @@ func (l *List) fits(n *node, size int) bool {
 // oversize reports whether an entry of size bytes needs a node of its own.
 func (l *List) oversize(size int) bool { return size > int(l.limit.bytes) }
 
-// insertPlain adds b as a plain node behind prev; nil is before the head.
+// insertPlain inserts b as a plain node after prev, or at the head if prev is nil.
 func (l *List) insertPlain(prev *node, b []byte) {
 	n := l.newNode(prev, 0)
 	l.setPlain(n, b)
 	l.length++
 }
 
-// setPlain makes b the only content of n, a copy.
+// setPlain makes n a plain node that holds a copy of b.
 func (l *List) setPlain(n *node, b []byte) {
 	l.setBuf(n, slices.Clone(b))
 	n.lo, n.count, n.plain = 0, 1, true
 }
 
-// setSingle makes e the only content of n.
+// setSingle makes e the only entry of n.
 func (l *List) setSingle(n *node, e *listpack.Entry) {
 	l.setBuf(n, alloc(e.Size()))
 	n.setBounds(0, e.Size())
@@ -201,7 +200,7 @@ func (l *List) setSingle(n *node, e *listpack.Entry) {
 	n.count, n.plain = 1, false
 }
 
-// insertAt adds b at the place of buf offset at in n, which may be its end.
+// insertAt inserts b at offset at in n's buffer, which may be the end of the run.
 func (l *List) insertAt(n *node, at int, b []byte) {
 	e := listpack.Str(b)
 	size := e.Size()
@@ -231,7 +230,7 @@ func (l *List) insertAt(n *node, at int, b []byte) {
 	}
 }
 
-// put adds e to n, rel bytes into its run.
+// put inserts e into n at offset rel in its run.
 func (l *List) put(n *node, rel int, e *listpack.Entry) {
 	at := l.openGap(n, rel, e.Size())
 	e.Put(n.buf[at:])
@@ -239,8 +238,7 @@ func (l *List) put(n *node, rel int, e *listpack.Entry) {
 	l.length++
 }
 
-// RemoveRange removes count elements from index start on, or as many as there
-// are. start must not be negative.
+// RemoveRange removes up to count elements, beginning at index start, which must not be negative.
 func (l *List) RemoveRange(start, count int) {
 	count = min(count, l.length-start)
 	if count <= 0 {
@@ -262,7 +260,7 @@ func (l *List) RemoveRange(start, count int) {
 	}
 }
 
-// removeRun removes take entries of n from the i-th on, not all it has.
+// removeRun removes count entries from n, starting at the i-th. At least one entry must remain.
 func (n *node) removeRun(i, count int) {
 	from, to := n.offset(i), len(n.buf)
 	if i+count < int(n.count) {
@@ -272,7 +270,7 @@ func (n *node) removeRun(i, count int) {
 	n.count -= uint16(count)
 }
 
-// locate returns the node of element i, in [0, Len), and its index there.
+// locate returns the node that holds element i and the element's index in that node. i must be in [0, Len).
 func (l *List) locate(i int) (*node, int) {
 	if i < l.length/2 {
 		n := l.head

@@ -39,7 +39,7 @@ type model struct {
 func drawText(t *rapid.T) string {
 	switch rapid.IntRange(0, 9).Draw(t, "kind") {
 	case 0:
-		return strings.Repeat("p", rapid.IntRange(60, 90).Draw(t, "len")) // about the node limit
+		return strings.Repeat("p", rapid.IntRange(60, 90).Draw(t, "len")) // close to the node size limit
 	case 1, 2, 3:
 		return strconv.Itoa(rapid.IntRange(-5000, 5000).Draw(t, "int"))
 	case 4, 5:
@@ -86,7 +86,7 @@ func (m *model) step(t *rapid.T) {
 	case 11:
 		m.deleteWhileIterating(t, i, true)
 	}
-	clear(b) // the list must hold a copy
+	clear(b) // the list must have made its own copy
 }
 
 func (m *model) pop(t *rapid.T, front bool) {
@@ -96,7 +96,7 @@ func (m *model) pop(t *rapid.T, front bool) {
 	}
 	v, ok := pop()
 	if ok != (len(m.want) > 0) {
-		t.Fatalf("pop from %d elements: %v", len(m.want), ok)
+		t.Fatalf("pop from %d elements: ok = %v", len(m.want), ok)
 	}
 	if !ok {
 		return
@@ -107,12 +107,12 @@ func (m *model) pop(t *rapid.T, front bool) {
 	m.want = slices.Delete(m.want, at, at+1)
 }
 
-// deleteWalk removes some of the elements that it meets from i on.
+// deleteWhileIterating iterates from index i and removes random elements along the way.
 func (m *model) deleteWhileIterating(t *rapid.T, i int, back bool) {
 	c := m.l.Index(i)
 	for c.Valid() {
 		if text(&c) != m.want[i] {
-			t.Fatalf("walk is at %q, want %q at %d", text(&c), m.want[i], i)
+			t.Fatalf("cursor is at %q, want %q at index %d", text(&c), m.want[i], i)
 		}
 		kill := rapid.Bool().Draw(t, "delete")
 		switch {
@@ -132,7 +132,7 @@ func (m *model) deleteWhileIterating(t *rapid.T, i int, back bool) {
 		}
 	}
 	if back && i != -1 || !back && i != len(m.want) {
-		t.Fatalf("walk ended at %d of %d", i, len(m.want))
+		t.Fatalf("iteration ended at index %d of %d", i, len(m.want))
 	}
 }
 
@@ -155,13 +155,13 @@ func (m *model) check(t *rapid.T) {
 	}
 	for _, i := range []int{len(m.want), -len(m.want) - 1} {
 		if c := m.l.Index(i); c.Valid() {
-			t.Fatalf("Index(%d) of %d is there", i, len(m.want))
+			t.Fatalf("Index(%d) is valid in a list of %d elements", i, len(m.want))
 		}
 	}
 	checkNodes(t, m.l)
 }
 
-// checkNodes holds what the doc promises of nodes and of the account of memory.
+// checkNodes verifies the node invariants and the memory accounting.
 func checkNodes(t *rapid.T, l *List) {
 	mem, nodes := 0, uint32(0)
 	for n, prev := l.head, (*node)(nil); n != nil; n, prev = n.next, n {
@@ -177,7 +177,7 @@ func checkNodes(t *rapid.T, l *List) {
 		mem, nodes = mem+nodeBytes+cap(n.buf), nodes+1
 	}
 	if mem != l.mem || nodes != l.nodes {
-		t.Fatalf("account: %d bytes in %d nodes, in truth %d in %d", l.mem, l.nodes, mem, nodes)
+		t.Fatalf("list records %d bytes in %d nodes, want %d bytes in %d nodes", l.mem, l.nodes, mem, nodes)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestBigElementHasItsOwnNode(t *testing.T) {
 	c = l.Index(-1)
 	l.Replace(c, []byte("small"))
 	if c = l.Back(); l.tail.plain || text(&c) != "small" {
-		t.Error("a plain node stays plain")
+		t.Error("node is still plain after its element was replaced with a small one")
 	}
 }
 
@@ -237,17 +237,17 @@ func TestIndexInLongList(t *testing.T) {
 	}
 	l.RemoveRange(10, n-20)
 	if c := l.Index(10); l.Len() != 20 || c.Value().Int != n-10 {
-		t.Errorf("after RemoveRange: %d elements, the 10th %d", l.Len(), c.Value().Int)
+		t.Errorf("after RemoveRange: %d elements, and element 10 is %d", l.Len(), c.Value().Int)
 	}
 	l.RemoveRange(20, 5)
 	l.RemoveRange(0, 0)
 	if l.Len() != 20 {
-		t.Error("empty ranges removed something")
+		t.Error("removing an empty range changed the list")
 	}
 }
 
 func TestMemoryOverhead(t *testing.T) {
-	v := bytes.Repeat([]byte("v"), 30) // 32 bytes as an entry
+	v := bytes.Repeat([]byte("v"), 30) // 32 bytes when encoded
 	for _, c := range []struct{ n, perElement int }{{1, 130}, {4, 75}, {10, 52}, {100, 45}, {100_000, 34}} {
 		for _, front := range []bool{false, true} {
 			l := New(DefaultFill)
@@ -263,13 +263,14 @@ func TestMemoryOverhead(t *testing.T) {
 			}
 			l.RemoveRange(1, c.n-1)
 			if l.MemBytes() > 600 {
-				t.Errorf("1 of %d elements keeps %d bytes", c.n, l.MemBytes())
+				t.Errorf("1 remaining element of %d occupies %d bytes", c.n, l.MemBytes())
 			}
 		}
 	}
 }
 
-// A queue and a list pushed at both ends in turn must not grow without bound.
+// TestMovingWindow verifies that memory stays bounded when a list of limited length is pushed to and popped from at
+// both ends.
 func TestMovingWindow(t *testing.T) {
 	l := New(DefaultFill)
 	for i := range 50_000 {
@@ -283,14 +284,14 @@ func TestMovingWindow(t *testing.T) {
 		}
 	}
 	if l.MemBytes() > 16<<10 {
-		t.Errorf("%d elements keep %d bytes", l.Len(), l.MemBytes())
+		t.Errorf("%d elements occupy %d bytes", l.Len(), l.MemBytes())
 	}
 }
 
-// A queue of a few elements slides in its buffer, which must not be twice as
-// large for it.
+// TestSmallQueueMemoryOverhead verifies that a short queue slides within its buffer without allocating, and without
+// needing a buffer twice its size.
 func TestSmallQueueMemoryOverhead(t *testing.T) {
-	v := bytes.Repeat([]byte("v"), 64) // 66 bytes as an entry
+	v := bytes.Repeat([]byte("v"), 64) // 66 bytes when encoded
 	for _, front := range []bool{false, true} {
 		l := New(DefaultFill)
 		push, pop := l.PushBack, l.PopFront
@@ -300,7 +301,7 @@ func TestSmallQueueMemoryOverhead(t *testing.T) {
 		for range 20 {
 			push(v)
 		}
-		// The first of the two runs is not counted.
+		// AllocsPerRun makes one warm-up run that it does not count.
 		if got := testing.AllocsPerRun(1, func() {
 			for range 1000 {
 				push(v)
@@ -310,14 +311,14 @@ func TestSmallQueueMemoryOverhead(t *testing.T) {
 			t.Errorf("front %v: %v allocations", front, got)
 		}
 		if got := l.MemBytes(); l.Len() != 20 || got > 1900 {
-			t.Errorf("front %v: %d elements of 66 bytes keep %d bytes", front, l.Len(), got)
+			t.Errorf("front %v: %d elements of 66 bytes occupy %d bytes", front, l.Len(), got)
 		}
 	}
 }
 
 func TestStructSizeConstants(t *testing.T) {
 	if n, l := unsafe.Sizeof(node{}), unsafe.Sizeof(List{}); n != nodeBytes || l > listBytes || l <= listBytes-16 {
-		t.Errorf("a node takes %d bytes, a List %d", n, l)
+		t.Errorf("size constants are stale: node is %d bytes, List is %d", n, l)
 	}
 }
 
@@ -334,7 +335,7 @@ func TestPushDoesNotAllocate(t *testing.T) {
 		l.PopBack()
 		l.PopFront()
 	}); got != 0 {
-		t.Errorf("%v allocations a round", got)
+		t.Errorf("%v allocations per run", got)
 	}
 }
 

@@ -3,16 +3,16 @@ package ranktree
 import "slices"
 
 const (
-	// leafCap and fanout are the most elements of a leaf and children of an inner
-	// node: arrays that are whole size classes of the allocator, with searches
-	// of 7 and 6 steps, and moves within a few cache lines.
+	// leafCap is the maximum number of elements in a leaf, and fanout is the maximum number of children of an inner
+	// node. With these values the arrays exactly fill allocator size classes, binary searches take 7 and 6 steps, and
+	// shifts touch few cache lines.
 	leafCap = 128
 	fanout  = 64
-	// firstCap is the first capacity of a tree's only leaf.
+	// minLeafCap is the initial capacity of the leaf in a single-leaf tree.
 	minLeafCap = 4
 )
 
-// Sizes in bytes as allocated.
+// Allocated sizes in bytes.
 const (
 	nodeBytes   = 80
 	keyBytes    = 8 + 4
@@ -20,8 +20,8 @@ const (
 	treeBytes   = 64
 )
 
-// node is a leaf, holding elements, or an inner node, holding the least element
-// below each child. Leaves are linked in order.
+// node is either a leaf, which holds elements, or an inner node, which holds the smallest element of each child's
+// subtree. Leaves are linked in order.
 type node struct {
 	scores []float64
 	refs   []uint32
@@ -29,10 +29,10 @@ type node struct {
 	prev, next *node
 }
 
-// branch is what an inner node has beside its keys.
+// branch holds the fields that only inner nodes have.
 type branch struct {
 	children [fanout]*node
-	counts   [fanout]uint32 // elements below each child
+	counts   [fanout]uint32 // number of elements in each child's subtree
 }
 
 func (n *node) leaf() bool { return n.branch == nil }
@@ -45,7 +45,7 @@ func (n *node) limit() int {
 	return fanout
 }
 
-// size returns the number of elements at and below n.
+// size returns the number of elements in the subtree rooted at n.
 func (n *node) size() int {
 	if n.leaf() {
 		return n.len()
@@ -67,7 +67,7 @@ func (t *Tree) newInner() *node {
 	return &node{scores: make([]float64, 0, fanout), refs: make([]uint32, 0, fanout), branch: new(branch)}
 }
 
-// newLike returns an empty node of n's kind.
+// newLike returns an empty node of the same kind as n.
 func (t *Tree) newLike(n *node) *node {
 	if n.leaf() {
 		return t.newLeaf(leafCap)
@@ -75,7 +75,7 @@ func (t *Tree) newLike(n *node) *node {
 	return t.newInner()
 }
 
-// drop takes an unlinked node off the account.
+// drop subtracts an unlinked node from the tree's memory count.
 func (t *Tree) drop(n *node) {
 	t.mem -= nodeBytes + cap(n.scores)*keyBytes
 	if !n.leaf() {
@@ -83,14 +83,14 @@ func (t *Tree) drop(n *node) {
 	}
 }
 
-// resize moves the only leaf to arrays of another capacity.
+// resize changes the capacity of the leaf in a single-leaf tree.
 func (t *Tree) resize(n *node, capacity int) {
 	t.mem += (capacity - cap(n.scores)) * keyBytes
 	n.scores = append(make([]float64, 0, capacity), n.scores...)
 	n.refs = append(make([]uint32, 0, capacity), n.refs...)
 }
 
-// insertKey puts a key at i; there must be capacity.
+// insertKey inserts a key at index i. The node must have spare capacity.
 func (n *node) insertKey(i int, score float64, ref uint32) {
 	last := n.len()
 	n.scores = n.scores[:last+1]
@@ -100,7 +100,7 @@ func (n *node) insertKey(i int, score float64, ref uint32) {
 	n.scores[i], n.refs[i] = score, ref
 }
 
-// insertKid puts a child at i of an inner node with capacity.
+// insertChild inserts a child at index i of an inner node, which must have spare capacity.
 func (n *node) insertChild(i int, child *node) {
 	last := n.len()
 	copy(n.children[i+1:], n.children[i:last])
@@ -109,14 +109,14 @@ func (n *node) insertChild(i int, child *node) {
 	n.insertKey(i, child.scores[0], child.refs[0])
 }
 
-// refresh makes key and count of child i what the child is now.
+// refresh recomputes the key and count of child i.
 func (n *node) refresh(i int) {
 	child := n.children[i]
 	n.counts[i] = uint32(child.size())
 	n.scores[i], n.refs[i] = child.scores[0], child.refs[0]
 }
 
-// remove removes the entries from i up to j.
+// remove removes the entries in [i, j).
 func (n *node) remove(i, j int) {
 	if last := n.len(); !n.leaf() {
 		copy(n.children[i:], n.children[j:last])
@@ -127,7 +127,7 @@ func (n *node) remove(i, j int) {
 	n.refs = slices.Delete(n.refs, i, j)
 }
 
-// moveTail moves the entries of n from i on to the front of its right neighbor.
+// moveTail moves the entries of n from index i onward to the front of its right neighbor.
 func (n *node) moveTail(i int, right *node) {
 	count, oldLen := n.len()-i, right.len()
 	if !n.leaf() {
@@ -153,7 +153,7 @@ func (n *node) moveHead(count int, right *node) {
 	right.remove(0, count)
 }
 
-// link puts the leaf right behind n.
+// link inserts the leaf right into the chain after n.
 func (n *node) link(right *node) {
 	right.prev, right.next = n, n.next
 	if n.next != nil {
@@ -162,7 +162,7 @@ func (n *node) link(right *node) {
 	n.next = right
 }
 
-// unlink takes a leaf out of the chain.
+// unlink removes a leaf from the chain.
 func (n *node) unlink() {
 	if n.prev != nil {
 		n.prev.next = n.next

@@ -2,12 +2,12 @@ package ranktree
 
 import "bytes"
 
-// Members tells the bytes of a member that is in a tree.
+// Members resolves the references in a tree to member bytes.
 type Members interface {
 	Member(ref uint32) []byte
 }
 
-// Tree is a set of (score, member) pairs in order. Use New.
+// Tree is an ordered set of (score, member) pairs. Create one with New.
 type Tree struct {
 	root    *node
 	members Members
@@ -15,7 +15,7 @@ type Tree struct {
 	mem     int
 }
 
-// New returns an empty tree of members that m knows.
+// New returns an empty tree that resolves references with m.
 func New(m Members) *Tree {
 	t := &Tree{members: m}
 	t.root = t.newLeaf(0)
@@ -25,11 +25,11 @@ func New(m Members) *Tree {
 // Len returns the number of elements.
 func (t *Tree) Len() int { return t.length }
 
-// MemBytes returns the bytes that the tree keeps allocated, without the members.
+// MemBytes returns the number of bytes allocated for the tree, excluding the members.
 func (t *Tree) MemBytes() int { return treeBytes + t.mem }
 
-// Insert adds the member behind ref with a score. added is false, and nothing
-// changes, when the same member is there with the same score.
+// Insert adds the member identified by ref with the given score. If that pair is already present, nothing changes and
+// added is false.
 func (t *Tree) Insert(score float64, ref uint32) (added bool) {
 	var p path
 	leaf, i, found := t.locate(score, t.members.Member(ref), &p)
@@ -41,8 +41,7 @@ func (t *Tree) Insert(score float64, ref uint32) (added bool) {
 	return true
 }
 
-// insertAt adds an element at i of the path's leaf and brings keys, counts and
-// splits up to the root.
+// insertAt inserts an element at index i of the path's leaf, and propagates keys, counts and splits up to the root.
 func (t *Tree) insertAt(p *path, leaf *node, i int, score float64, ref uint32) {
 	if t.root == leaf && leaf.len() == cap(leaf.scores) && leaf.len() < leafCap {
 		t.resize(leaf, min(leafCap, max(minLeafCap, leaf.len()*3/2)))
@@ -72,8 +71,8 @@ func (t *Tree) insertAt(p *path, leaf *node, i int, score float64, ref uint32) {
 	}
 }
 
-// makeRoom splits n if it is full. It returns the node and the place there that
-// place i of n is now, and the new right neighbor of n, if any.
+// splitIfFull splits n if it is full. It returns the node and index that now correspond to index i of n, and the new
+// right neighbor of n, if any.
 func (t *Tree) splitIfFull(n *node, i int) (into *node, at int, right *node) {
 	count := n.len()
 	if count < n.limit() {
@@ -82,9 +81,9 @@ func (t *Tree) splitIfFull(n *node, i int) (into *node, at int, right *node) {
 	right = t.newLike(n)
 	middle := count / 2
 	switch {
-	case i == count && n.next == nil: // rising insertion leaves full nodes behind
+	case i == count && n.next == nil: // keep nodes full under ascending insertion
 		middle = count
-	case i == 0 && n.prev == nil: // and so does falling insertion
+	case i == 0 && n.prev == nil: // likewise under descending insertion
 		middle = 0
 	}
 	n.moveTail(middle, right)
@@ -97,8 +96,7 @@ func (t *Tree) splitIfFull(n *node, i int) (into *node, at int, right *node) {
 	return n, i, right
 }
 
-// Delete removes (score, member) and returns its reference; ok is false when it
-// is not in the tree.
+// Delete removes (score, member) and returns its reference. ok is false if the pair is not in the tree.
 func (t *Tree) Delete(score float64, member []byte) (ref uint32, ok bool) {
 	var p path
 	leaf, i, found := t.locate(score, member, &p)
@@ -110,8 +108,8 @@ func (t *Tree) Delete(score float64, member []byte) (ref uint32, ok bool) {
 	return ref, true
 }
 
-// Update changes the score of a member from old; ok is false, and nothing
-// changes, when (old, member) is not in the tree.
+// Update changes a member's score from old to score. If (old, member) is not in the tree, nothing changes and ok is
+// false.
 func (t *Tree) Update(old float64, member []byte, score float64) (ok bool) {
 	var p path
 	leaf, i, found := t.locate(old, member, &p)
@@ -132,7 +130,7 @@ func (t *Tree) Update(old float64, member []byte, score float64) (ok bool) {
 	return true
 }
 
-// fitsBetween reports whether (score, member) is in order at i's place in leaf.
+// fitsBetween reports whether (score, member) can replace element i of leaf without violating the order.
 func (t *Tree) fitsBetween(leaf *node, i int, score float64, member []byte) bool {
 	prev, next := Iterator{leaf, i}, Iterator{leaf, i}
 	prev.Prev()
@@ -151,9 +149,8 @@ func (t *Tree) compare(it *Iterator, score float64, member []byte) int {
 	return bytes.Compare(t.members.Member(it.Ref()), member)
 }
 
-// DeleteRange removes count elements from rank start on, or as many as there
-// are. It calls each, which may be nil, with every one before it is removed;
-// each may free what is behind the reference, but must not touch the tree.
+// DeleteRange removes up to count elements, beginning at rank start. If each is not nil, it is called with every
+// element before that element is removed. It may free the referenced member but must not access the tree.
 func (t *Tree) DeleteRange(start, count int, each func(score float64, ref uint32)) {
 	count = min(count, t.length-start)
 	for count > 0 {
@@ -168,8 +165,8 @@ func (t *Tree) DeleteRange(start, count int, each func(score float64, ref uint32
 	}
 }
 
-// removeAt removes count elements from the i-th of the path's leaf on, and
-// brings keys, counts and merges up to the root.
+// removeAt removes count elements starting at index i of the path's leaf, and propagates keys, counts and merges up to
+// the root.
 func (t *Tree) removeAt(p *path, leaf *node, i, count int) {
 	t.length -= count
 	leaf.remove(i, i+count)
@@ -189,7 +186,7 @@ func (t *Tree) removeAt(p *path, leaf *node, i, count int) {
 	t.lowerRoot()
 }
 
-// removeKid removes the empty child i of n.
+// removeChild removes child i of n, which must be empty.
 func (t *Tree) removeChild(n *node, i int) {
 	child := n.children[i]
 	if child.leaf() {
@@ -199,8 +196,7 @@ func (t *Tree) removeChild(n *node, i int) {
 	n.remove(i, i+1)
 }
 
-// balance makes children i and i+1 of n one, if that leaves room to grow, else
-// equally long.
+// balance merges children i and i+1 of n if the result has space left to grow, and otherwise evens out their sizes.
 func (t *Tree) balance(n *node, i int) {
 	left, right := n.children[i], n.children[i+1]
 	total := left.len() + right.len()
@@ -219,8 +215,7 @@ func (t *Tree) balance(n *node, i int) {
 	n.refresh(i + 1)
 }
 
-// lowerRoot drops roots with a single child, and gives back the arrays of an
-// only leaf that is mostly empty.
+// lowerRoot removes roots that have a single child, and shrinks the leaf of a single-leaf tree if it is mostly empty.
 func (t *Tree) lowerRoot() {
 	for !t.root.leaf() && t.root.len() <= 1 {
 		old := t.root

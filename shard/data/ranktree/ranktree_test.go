@@ -13,15 +13,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// table is a Members whose freed references panic, so the tests notice a tree
-// that keeps one.
+// table implements Members. It panics on a freed reference, so that tests detect a tree that retains one.
 type table struct {
 	members [][]byte
 }
 
 func (t *table) Member(ref uint32) []byte {
 	if t.members[ref] == nil {
-		panic("a freed member was asked for")
+		panic("access to a freed member")
 	}
 	return t.members[ref]
 }
@@ -41,7 +40,7 @@ func comparePairs(a, b pair) int {
 	return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.member, b.member))
 }
 
-// model is the tree beside a sorted slice.
+// model pairs a tree with the sorted slice that it should equal.
 type model struct {
 	t    *rapid.T
 	tb   *table
@@ -79,7 +78,7 @@ func (m *model) update(p pair, score float64) {
 	i, found := m.find(p)
 	moved := pair{score, p.member, 0}
 	if _, taken := m.find(moved); taken && score != p.score {
-		return // a set has one score a member
+		return // a member has only one score in a sorted set
 	}
 	if ok := m.tree.Update(p.score, []byte(p.member), score); ok != found {
 		m.t.Fatalf("Update(%v, %q, %v) = %v", p.score, p.member, score, ok)
@@ -108,8 +107,7 @@ func (m *model) deleteRange(start, count int) {
 	m.want = slices.Delete(m.want, start, end)
 }
 
-// burst does many operations of one kind, drawn from a seed so that a failing
-// case stays small.
+// burst performs many operations of one kind. It derives them from a single seed to keep failing cases small.
 func (m *model) burst() {
 	n := rapid.SampledFrom([]int{1, 5, 60, 300, 3000}).Draw(m.t, "n")
 	kind := rapid.IntRange(0, 8).Draw(m.t, "kind")
@@ -166,17 +164,17 @@ func (m *model) check() {
 		j--
 	}
 	if i != 0 {
-		t.Fatalf("the two ways differ by %d elements", i)
+		t.Fatalf("forward and backward iteration differ by %d elements", i)
 	}
 	r := rng.New(1)
 	for range min(200, len(m.want)) {
 		m.checkRank(r.Intn(len(m.want)))
 	}
 	if it := tree.At(len(m.want)); it.Valid() {
-		t.Fatal("there is an element behind the last")
+		t.Fatal("At is valid past the last element")
 	}
 	if it := tree.At(-len(m.want) - 1); it.Valid() {
-		t.Fatal("there is an element before the first")
+		t.Fatal("At is valid before the first element")
 	}
 }
 
@@ -190,7 +188,7 @@ func (m *model) checkRank(i int) {
 		m.t.Fatalf("Rank(%v, %q) = %d, %v, want %d", p.score, p.member, got, ok, i)
 	}
 	if _, ok := m.tree.Rank(p.score, []byte(p.member+"x")); ok {
-		m.t.Fatalf("Rank of an absent member is there")
+		m.t.Fatalf("Rank found a member that is not in the tree")
 	}
 	for _, s := range []float64{p.score, p.score - 0.5, math.Inf(-1), math.Inf(1)} {
 		for _, after := range []bool{false, true} {
@@ -211,7 +209,7 @@ func (m *model) checkRank(i int) {
 	}
 }
 
-// checkNodes holds the invariants of every node and the account of memory.
+// checkNodes verifies the invariants of every node and the memory accounting.
 func checkNodes(t *rapid.T, tree *Tree) {
 	mem := 0
 	var prev *node
@@ -220,11 +218,11 @@ func checkNodes(t *rapid.T, tree *Tree) {
 	walk = func(n *node, depth int) int {
 		mem += nodeBytes + cap(n.scores)*keyBytes
 		if n.len() != len(n.refs) || n.len() > n.limit() || n.len() == 0 && n != tree.root {
-			t.Fatalf("a node with %d keys", n.len())
+			t.Fatalf("invalid node with %d keys", n.len())
 		}
 		if n.leaf() {
 			if n.prev != prev || prev != nil && prev.next != n || leafDepth >= 0 && leafDepth != depth {
-				t.Fatal("a leaf is out of place")
+				t.Fatal("leaf has wrong links or depth")
 			}
 			prev, leafDepth = n, depth
 			return n.len()
@@ -235,19 +233,19 @@ func checkNodes(t *rapid.T, tree *Tree) {
 			child := n.children[i]
 			got := walk(child, depth+1)
 			if int(n.counts[i]) != got || n.scores[i] != child.scores[0] || n.refs[i] != child.refs[0] {
-				t.Fatalf("child %d: %d elements, told %d; its least key is not kept", i, got, n.counts[i])
+				t.Fatalf("child %d has %d elements and its parent records %d, or the parent's copy of its smallest key is stale", i, got, n.counts[i])
 			}
 			sum += got
 		}
 		for _, child := range n.children[n.len():] {
 			if child != nil {
-				t.Fatal("a removed child is kept alive")
+				t.Fatal("a removed child is still referenced")
 			}
 		}
 		return sum
 	}
 	if got := walk(tree.root, 0); got != tree.length || prev.next != nil || mem != tree.mem {
-		t.Fatalf("%d elements of %d, %d bytes of %d", got, tree.length, mem, tree.mem)
+		t.Fatalf("counted %d elements and the tree records %d; counted %d bytes and the tree records %d", got, tree.length, mem, tree.mem)
 	}
 }
 
@@ -291,8 +289,8 @@ func TestSeekMember(t *testing.T) {
 	}
 }
 
-// In a tree of three levels, a score that changes in place may be the key of
-// its leaf, of its leaf's parent, or of neither.
+// TestUpdateInPlaceKeepsKeys uses a tree of three levels, in which a score that is updated in place may be the key of
+// its leaf, of the leaf's parent, or of neither.
 func TestUpdateInPlaceKeepsKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tb := &table{}
@@ -314,7 +312,7 @@ func TestUpdateInPlaceKeepsKeys(t *testing.T) {
 			}
 		}
 		if tree.root.children[0].leaf() {
-			t.Fatal("the tree is too low for this test")
+			t.Fatal("the tree is too shallow for this test")
 		}
 		checkNodes(t, tree)
 	})
@@ -332,10 +330,10 @@ func TestOrderOfEqualAndSpecialScores(t *testing.T) {
 		got = append(append(got, tb.Member(it.Ref())...), ' ')
 	}
 	if !bytes.Equal(got, []byte("n  a b c i ")) {
-		t.Errorf("order %q", got)
+		t.Errorf("wrong order: %q", got)
 	}
 	if tree.Insert(zero, tb.add("b")) {
-		t.Error("-0 and 0 are two places")
+		t.Error("-0 and 0 were treated as different scores")
 	}
 }
 
@@ -357,11 +355,11 @@ func TestMemory(t *testing.T) {
 			tree.Insert(c.next(i, r), 0)
 		}
 		if got := float64(tree.MemBytes()) / float64(tree.Len()); got > c.max {
-			t.Errorf("%s: %.1f bytes an element, want at most %v", c.name, got, c.max)
+			t.Errorf("%s: %.1f bytes per element, want at most %v", c.name, got, c.max)
 		}
 		tree.DeleteRange(1, c.n, nil)
 		if got := tree.MemBytes(); got > 400 {
-			t.Errorf("%s: one element left keeps %d bytes", c.name, got)
+			t.Errorf("%s: one remaining element occupies %d bytes", c.name, got)
 		}
 	}
 }
@@ -380,7 +378,7 @@ func TestLookupsDoNotAllocate(t *testing.T) {
 		tree.SeekScore(score, true)
 		tree.Update(score, member, score)
 	}); got != 0 {
-		t.Errorf("%v allocations a round", got)
+		t.Errorf("%v allocations per run", got)
 	}
 }
 

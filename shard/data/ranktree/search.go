@@ -5,10 +5,10 @@ import (
 	"sort"
 )
 
-// maxDepth bounds a tree's height: 2^32 elements at a quarter's fill need 9.
+// maxDepth limits the height of a tree. 2^32 elements in nodes that are a quarter full need no more than 9 levels.
 const maxDepth = 12
 
-// path is the way from the root to a leaf: at each inner node, the child taken.
+// path records the child taken at each inner node on the way from the root to a leaf.
 type path struct {
 	steps [maxDepth]step
 	depth int
@@ -24,7 +24,7 @@ func (p *path) push(n *node, i int) {
 	p.depth++
 }
 
-// rank returns the number of elements before the i-th of the path's leaf.
+// rank returns the rank of element i of the path's leaf.
 func (p *path) rank(i int) int {
 	for _, s := range p.steps[:p.depth] {
 		for _, c := range s.n.counts[:s.i] {
@@ -34,17 +34,17 @@ func (p *path) rank(i int) int {
 	return i
 }
 
-// order is by what a bound divides the elements.
+// order selects what a bound compares.
 type order uint8
 
 const (
 	byKey    order = iota // score, then member
-	byScore               // score alone
-	byMember              // member alone, in a set where all scores are equal
+	byScore               // score only
+	byMember              // member only, for a set in which all scores are equal
 )
 
-// bound divides the elements: those that are less than it, and with after those
-// that are equal, are before it.
+// bound partitions the elements. An element is before the bound if it is less than the bound, or if it is equal and
+// after is set.
 type bound struct {
 	order  order
 	after  bool
@@ -52,7 +52,7 @@ type bound struct {
 	member []byte
 }
 
-// before returns how many of n's keys are before b.
+// countBefore returns the number of keys in n that are before b.
 func (t *Tree) countBefore(n *node, b *bound) int {
 	if b.order == byMember {
 		return t.searchMembers(n, 0, n.len(), b)
@@ -61,7 +61,7 @@ func (t *Tree) countBefore(n *node, b *bound) int {
 	if lo == n.len() || n.scores[lo] != b.score {
 		return lo
 	}
-	// The keys from lo on that share the bound's score.
+	// Count the keys starting at lo whose score equals the bound's.
 	equal := sort.Search(n.len()-lo, func(i int) bool { return n.scores[lo+i] != b.score })
 	switch {
 	case b.order == byKey:
@@ -72,9 +72,8 @@ func (t *Tree) countBefore(n *node, b *bound) int {
 	return lo
 }
 
-// scoresBelow returns how many of the ascending scores are below x. A search
-// without branches measured slower here: in a leaf that is not in the cache, the
-// processor's guesses fetch ahead.
+// scoresBelow returns the number of scores less than x in an ascending slice. A branchless search measured slower here,
+// because branch speculation effectively prefetches a leaf that is not in the cache.
 func scoresBelow(scores []float64, x float64) int {
 	lo, hi := 0, len(scores)
 	for lo < hi {
@@ -88,8 +87,8 @@ func scoresBelow(scores []float64, x float64) int {
 	return lo
 }
 
-// searchMembers returns the first of n's keys from lo up to hi whose member is
-// not before b, or hi.
+// searchMembers returns the index of the first key in [lo, hi) of n whose member is not before b, or hi if there is
+// none.
 func (t *Tree) searchMembers(n *node, lo, hi int, b *bound) int {
 	for lo < hi {
 		mid := int(uint(lo+hi) / 2)
@@ -107,8 +106,8 @@ func (t *Tree) memberBefore(ref uint32, b *bound) bool {
 	return c < 0 || b.after && c == 0
 }
 
-// descend finds the first element that is not before b: the i-th of leaf, or
-// behind leaf's last, when it is the first of the next leaf or none.
+// descend finds the first element that is not before b and returns its leaf and index. If i is the length of leaf, the
+// element is the first of the next leaf, or does not exist.
 func (t *Tree) descend(b *bound, p *path) (leaf *node, i int) {
 	n := t.root
 	for !n.leaf() {
@@ -119,11 +118,10 @@ func (t *Tree) descend(b *bound, p *path) (leaf *node, i int) {
 	return n, t.countBefore(n, b)
 }
 
-// locate finds the place of (score, member): where it is, if found, else where
-// it belongs.
+// locate returns the position of (score, member) if it is found, and otherwise the position at which it would be
+// inserted.
 func (t *Tree) locate(score float64, member []byte, p *path) (leaf *node, i int, found bool) {
-	// A child whose least element is the one looked for must be entered, so on
-	// the way down equal keys count as before.
+	// The search must enter a child whose smallest element is the target, so equal keys count as before the bound.
 	b := bound{order: byKey, after: true, score: score, member: member}
 	leaf, i = t.descend(&b, p)
 	if i > 0 && leaf.scores[i-1] == score && bytes.Equal(t.members.Member(leaf.refs[i-1]), member) {
@@ -132,7 +130,7 @@ func (t *Tree) locate(score float64, member []byte, p *path) (leaf *node, i int,
 	return leaf, i, false
 }
 
-// descendRank finds the element of the given rank, in [0, Len).
+// descendRank finds the element with the given rank, which must be in [0, Len).
 func (t *Tree) descendRank(rank int, p *path) (leaf *node, i int) {
 	n := t.root
 	for !n.leaf() {
@@ -146,15 +144,14 @@ func (t *Tree) descendRank(rank int, p *path) (leaf *node, i int) {
 	return n, rank
 }
 
-// Iterator is at an element of a tree, or at none. Changes to the tree make it
-// stale.
+// Iterator points to an element of a tree. The zero Iterator is invalid, and any modification of the tree invalidates
+// all iterators.
 type Iterator struct {
 	n *node
 	i int
 }
 
-// Valid reports whether the iterator is at an element. The methods below need a
-// valid one.
+// Valid reports whether the iterator points to an element. All other methods require a valid iterator.
 func (it *Iterator) Valid() bool { return it.n != nil }
 
 // Score returns the element's score.
@@ -163,14 +160,14 @@ func (it *Iterator) Score() float64 { return it.n.scores[it.i] }
 // Ref returns the element's reference.
 func (it *Iterator) Ref() uint32 { return it.n.refs[it.i] }
 
-// Next moves to the next greater element; behind the last it is invalid.
+// Next moves to the next greater element. The iterator becomes invalid after the last one.
 func (it *Iterator) Next() {
 	if it.i++; it.i == it.n.len() {
 		*it = Iterator{n: it.n.next}
 	}
 }
 
-// Prev moves to the next smaller element; before the first it is invalid.
+// Prev moves to the next smaller element. The iterator becomes invalid before the first one.
 func (it *Iterator) Prev() {
 	if it.i > 0 {
 		it.i--
@@ -181,8 +178,7 @@ func (it *Iterator) Prev() {
 	}
 }
 
-// at returns an iterator at the i-th element of leaf, or of the next leaf when
-// that is behind its last.
+// at returns an iterator at element i of leaf, or at the start of the next leaf if i is the length of leaf.
 func at(leaf *node, i int) Iterator {
 	if i == leaf.len() {
 		return Iterator{n: leaf.next}
@@ -190,8 +186,8 @@ func at(leaf *node, i int) Iterator {
 	return Iterator{n: leaf, i: i}
 }
 
-// At returns an iterator at the element of the given rank, from 0; from the
-// greatest for negative ranks (-1 is the last); invalid when there is none.
+// At returns an iterator at the element with the given zero-based rank. A negative rank counts from the end, where -1
+// is the last element. The iterator is invalid if rank is out of range.
 func (t *Tree) At(rank int) Iterator {
 	if rank < 0 {
 		rank += t.length
@@ -203,36 +199,35 @@ func (t *Tree) At(rank int) Iterator {
 	return at(t.descendRank(rank, &p))
 }
 
-// SeekScore returns an iterator at the first element whose score is at least
-// score, or with after is greater than score.
+// SeekScore returns an iterator at the first element whose score is at least score, or strictly greater if after is
+// set.
 func (t *Tree) SeekScore(score float64, after bool) Iterator {
 	var p path
 	return at(t.descend(&bound{order: byScore, after: after, score: score}, &p))
 }
 
-// RankScore returns how many elements are before the one that SeekScore finds.
+// RankScore returns the number of elements before the one that SeekScore finds.
 func (t *Tree) RankScore(score float64, after bool) int {
 	var p path
 	_, i := t.descend(&bound{order: byScore, after: after, score: score}, &p)
 	return p.rank(i)
 }
 
-// SeekMember returns an iterator at the first element whose member is at least
-// member, or with after is greater, in a tree whose scores are all equal.
+// SeekMember returns an iterator at the first element whose member is at least member, or strictly greater if after is
+// set. All scores in the tree must be equal.
 func (t *Tree) SeekMember(member []byte, after bool) Iterator {
 	var p path
 	return at(t.descend(&bound{order: byMember, after: after, member: member}, &p))
 }
 
-// RankMember returns how many elements are before the one that SeekMember finds.
+// RankMember returns the number of elements before the one that SeekMember finds.
 func (t *Tree) RankMember(member []byte, after bool) int {
 	var p path
 	_, i := t.descend(&bound{order: byMember, after: after, member: member}, &p)
 	return p.rank(i)
 }
 
-// Rank returns how many elements are before (score, member); ok is false when it
-// is not in the tree.
+// Rank returns the number of elements before (score, member). ok is false if the pair is not in the tree.
 func (t *Tree) Rank(score float64, member []byte) (rank int, ok bool) {
 	var p path
 	_, i, found := t.locate(score, member, &p)

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// The first values of SplitMix64 from seed 1234567, as published with the
-// algorithm: the sequence is part of the replicated state and must not change.
+// TestSequenceIsPinned checks the published first values of SplitMix64 for seed 1234567. The sequence is part of the
+// replicated state and must not change.
 func TestSequenceIsPinned(t *testing.T) {
 	r := New(1234567)
 	for i, want := range []uint64{
@@ -39,14 +39,14 @@ func TestIntnIsUniform(t *testing.T) {
 		want := float64(draws) / float64(n)
 		for v, got := range seen {
 			if math.Abs(float64(got)-want) > 6*math.Sqrt(want) {
-				t.Errorf("Intn(%d): %d came %d times, want about %.0f", n, v, got, want)
+				t.Errorf("Intn(%d) returned %d in %d draws, want about %.0f", n, v, got, want)
 			}
 		}
 	}
 }
 
-// At 3·2^61 a plain modulo or an unrejected multiply would favour a third of
-// the values two to one.
+// TestIntnHasNoModuloBias uses n = 3·2^61, for which a plain modulo or a multiplication without rejection would be
+// visibly biased.
 func TestIntnHasNoModuloBias(t *testing.T) {
 	const n, draws = 3 << 61, 30_000
 	r, below := New(5), 0
@@ -60,7 +60,7 @@ func TestIntnHasNoModuloBias(t *testing.T) {
 		}
 	}
 	if want := draws / 3.0; math.Abs(float64(below)-want) > 6*math.Sqrt(want) {
-		t.Errorf("multiples of 3 came %d times, want about %.0f", below, want)
+		t.Errorf("got %d multiples of 3, want about %.0f", below, want)
 	}
 }
 
@@ -88,7 +88,7 @@ func TestFloat64(t *testing.T) {
 		sum += v
 	}
 	if mean := sum / draws; math.Abs(mean-0.5) > 0.01 {
-		t.Errorf("mean %v", mean)
+		t.Errorf("mean is %v, want about 0.5", mean)
 	}
 }
 

@@ -2,39 +2,39 @@ package rdb
 
 import "errors"
 
-// A few bytes of input can stand for a great deal of memory: LZF expands 88 times, and a stream repeats the names of
-// its fields in every entry and the name of a group in every pending entry. These factors multiply, so they are not
-// limited one by one. Everything that a value expands to is charged to one budget.
+// A few bytes of input can expand to a large amount of memory. LZF expands up to 88 times, and a stream repeats its
+// field names in every entry and a group's name in every pending entry. These factors multiply, so instead of limiting
+// each one, everything that a value expands to is charged to one budget.
 const (
-	// A RESTORE payload may expand to maxExpansion times its size plus freeExpansion bytes, whatever memory is available.
-	// Files are exempt, because a node must always be able to load the snapshot that it wrote.
+	// A RESTORE payload may expand to at most maxExpansion times its size plus freeExpansion bytes, regardless of the
+	// available memory. Files are exempt, because a node must always be able to load a snapshot that it wrote.
 	maxExpansion  = 512
 	freeExpansion = 8 << 20
 
-	// The estimated memory of an element beyond its own bytes, in a compact encoding and in a table.
+	// The estimated per-element memory overhead in a compact encoding and in a table.
 	packedOverhead = 2
 	tableOverhead  = 16
 )
 
 // ErrTooLarge is wrapped by the error for a value that needs more memory than the caller allows.
-var ErrTooLarge = errors.New("the value does not fit into maxmemory")
+var ErrTooLarge = errors.New("the value does not fit within maxmemory")
 
 var errExpansion = errors.New("the value expands to far more than its encoded size")
 
-// budget accounts for the value that is being read.
+// budget tracks the memory cost of the value that is being read.
 type budget struct {
-	limit int64 // bytes of memory that a value may take; 0 means no limit
+	limit int64 // maximum bytes of memory for one value; 0 means no limit
 	// atomic is set if the value is written in one transaction, which holds its expanded form until it commits.
 	atomic   bool
 	start    int64 // the offset of the value in the input
-	expanded int64 // bytes that were produced
+	expanded int64 // bytes produced so far
 	stored   int64 // the estimated memory of the value in a keyspace
 }
 
-// resetBudget starts the account of the next value.
+// resetBudget starts accounting for the next value.
 func (s *source) resetBudget() { s.budget.start, s.budget.expanded, s.budget.stored = s.offset(), 0, 0 }
 
-// charge adds to the account of the current value. It reports whether reading may continue.
+// charge adds to the cost of the current value. It reports whether reading may continue.
 func (s *source) charge(expanded, stored int) bool {
 	b := &s.budget
 	if b.atomic {
@@ -48,7 +48,7 @@ func (s *source) charge(expanded, stored int) bool {
 	return s.canAfford(0)
 }
 
-// affords reports whether the budget has room for n temporary bytes. If it has not, reading fails.
+// canAfford reports whether the budget allows n more temporary bytes. If it does not, reading fails.
 func (s *source) canAfford(n int) bool {
 	if b := &s.budget; b.limit > 0 && b.stored+int64(n) > b.limit {
 		s.fail("%w", ErrTooLarge)

@@ -13,7 +13,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/stream"
 )
 
-// forgedStream returns a stream whose nodes each have entries with the given fields, all with empty values.
+// craftStream returns an encoded stream in which every entry has the given fields with empty values.
 func craftStream(nodes, entries int, fields ...[]byte) []byte {
 	var e Encoder
 	value := appendLength([]byte{typeStream}, uint64(nodes))
@@ -35,7 +35,8 @@ func craftStream(nodes, entries int, fields ...[]byte) []byte {
 	return appendNumbers(value, uint64(nodes*entries), uint64(nodes), uint64(entries), 0)
 }
 
-// forgedPending returns a stream with a long group name, which each of its pending entries repeats.
+// craftPendingStream returns an encoded stream with one group. Each pending entry repeats the group's name when it is
+// decoded.
 func craftPendingStream(name []byte, pending int) []byte {
 	w := groupWriter{e: &Encoder{}, dst: appendNumbers([]byte{typeStream2}, 0, 0, 1, 1, 0, 0, 0, 0, 0)}
 	w.Count(1)
@@ -51,7 +52,7 @@ func craftPendingStream(name []byte, pending int) []byte {
 	return w.dst
 }
 
-// TestOneBudgetPerValue reads values that consist of many parts, each of which is harmless on its own.
+// TestOneBudgetPerValue verifies that the size limit applies to a value as a whole, even if each of its parts is small.
 func TestOneBudgetPerValue(t *testing.T) {
 	const limit = 2 << 20
 	collection := func(kind byte, texts int) []byte {
@@ -89,7 +90,7 @@ func TestOneBudgetPerValue(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s as a payload: got %v, want %v", name, err, c.want)
 		}
-		if c.want == errExpansion { // Ordinary commands can create such a value, so its snapshot must load.
+		if c.want == errExpansion { // ordinary commands can create such a value, so a snapshot of it must load
 			c.want = nil
 		}
 		if _, err = readFile("REDIS0004"+string(c.value[:1])+"\x01k"+string(c.value[1:])+"\xff", c.limit); !errors.Is(err, c.want) {

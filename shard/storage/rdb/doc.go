@@ -1,19 +1,20 @@
-// Package rdb reads and writes keys and values as Redis does in its RDB files and in the payloads of DUMP.
-// It has neither files nor sockets: bytes come from an io.Reader and go to an io.Writer.
+// Package rdb reads and writes keys and values in the format of Redis RDB files and DUMP payloads. It does not open
+// files or sockets; it works on an io.Reader or an io.Writer.
 //
-// Writing: an Encoder appends the keys of a keyspace, by their records, also from several goroutines with
-// an Encoder each. A large value comes in pieces, between which the shard may serve others as long as this
-// value stays the same. A Writer makes a file of that:
+// To write, use an Encoder to serialize the records of a keyspace. Several goroutines can encode at once if each has
+// its own Encoder. A large value is encoded in chunks, and the shard may serve other commands between chunks as long as
+// that value does not change. A Writer assembles the output into a file:
 //
 //	w := rdb.NewWriter(file)
 //	w.Aux("redis-ver", "7.0.15")
 //	w.Database(0, keys, volatile)
-//	w.Write(encoder.Key(nil, ks, record)) // or Begin, and then More
+//	w.Write(encoder.Key(nil, ks, record)) // or Begin, followed by More
 //	err := w.Close()
 //
-// Reading: Read makes operations for a keyspace.Import of what it reads, and gives them to Options.Take, in
-// batches for each shard, so that shards can carry them out on other goroutines. ReadPayload does the same with a
-// payload of DUMP, which is Encoder.Value and AppendFooter.
+// Read converts a file into operations for a keyspace.Import and passes them to Options.Emit in per-shard batches, so
+// that shards can apply them on other goroutines. ReadPayload does the same for a DUMP payload, which is produced by
+// Encoder.Value and AppendFooter.
 //
-// Input may be malformed in any way. An Error then tells where, and nothing is taken in memory that has not arrived.
+// The input may be arbitrarily malformed. An Error reports where the problem is, and memory is allocated only for data
+// that has actually been read.
 package rdb

@@ -10,12 +10,12 @@ import (
 	"github.com/troupedb/troupe/shard/types/stream"
 )
 
-// Encoder writes keys and values of keyspaces in the format of RDB files. The caller owns the keyspaces
-// during the calls. It is not safe for concurrent use.
+// Encoder serializes keys and values in RDB format. The caller must have exclusive access to the keyspace during each
+// call. An Encoder is not safe for concurrent use.
 type Encoder struct {
-	// Plain leaves texts uncompressed.
+	// NoCompression disables LZF compression of strings.
 	NoCompression bool
-	// Access writes when keys were last used, or with an LFU policy, how often.
+	// Access includes each key's idle time or, if LFU is also set, its access frequency.
 	Access, LFU bool
 
 	lzf         compressor
@@ -24,15 +24,15 @@ type Encoder struct {
 	refs        []data.Ref
 }
 
-// Rest is what is still to be written of a large value. The value must not change until all is written.
+// Cursor tracks the progress of encoding a large value. The value must not change until it is fully encoded.
 type Cursor struct {
 	ks     *keyspace.Keyspace
-	text   []byte          // of a string
-	object keyspace.Object // else
-	pos    uint64          // the next byte, element of a list, or position in the scan of a table
+	text   []byte          // the value, if it is a string
+	object keyspace.Object // the value, if it is a collection
+	pos    uint64          // next byte offset, list index, stream node or table scan position
 }
 
-// Resume returns the rest of the large value in record r from where At has told.
+// Resume returns a Cursor for the large value in record r, at a position returned by Cursor.Position.
 func Resume(ks *keyspace.Keyspace, r data.Ref, at uint64) *Cursor {
 	remaining := &Cursor{ks: ks, pos: at, object: ks.Object(r)}
 	if remaining.object == nil {
@@ -41,10 +41,10 @@ func Resume(ks *keyspace.Keyspace, r data.Ref, at uint64) *Cursor {
 	return remaining
 }
 
-// At returns how far the value is written, for Resume.
+// Position returns the progress of the encoding, for use with Resume.
 func (r *Cursor) Position() uint64 { return r.pos }
 
-// Key appends the key of record r and its whole value.
+// Key appends the key of record r and its entire value.
 func (e *Encoder) Key(dst []byte, ks *keyspace.Keyspace, r data.Ref) []byte {
 	dst, remaining := e.Begin(dst, ks, r)
 	for more := remaining != nil; more; {
@@ -53,8 +53,8 @@ func (e *Encoder) Key(dst []byte, ks *keyspace.Keyspace, r data.Ref) []byte {
 	return dst
 }
 
-// Begin appends the key of record r, and its value unless that is large: then More appends the rest of it,
-// which is not nil.
+// Begin appends the key of record r and its value. For a large value it appends only the start and returns a non-nil
+// Cursor, which must be passed to More.
 func (e *Encoder) Begin(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
 	if at := ks.Expiry(r); at != 0 {
 		dst = binary.LittleEndian.AppendUint64(append(dst, opExpiryMillis), uint64(at))
@@ -69,12 +69,12 @@ func (e *Encoder) Begin(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 	return e.value(dst, ks, r)
 }
 
-// Value appends the value of record r, without its key, as Begin does.
+// Value is like Begin but omits the key.
 func (e *Encoder) Value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
 	return e.value(append(dst, typeOf(ks, r)), ks, r)
 }
 
-// typeOf returns the type under which the value of record r is written.
+// typeOf returns the RDB type of the value in record r.
 func typeOf(ks *keyspace.Keyspace, r data.Ref) byte {
 	types := [...]struct{ packed, large byte }{
 		keyspace.String:    {typeString, typeString},
@@ -90,7 +90,7 @@ func typeOf(ks *keyspace.Keyspace, r data.Ref) byte {
 	return types.large
 }
 
-// value appends the value of record r, or its begin.
+// value appends the value of record r, or only its start if it is large.
 func (e *Encoder) value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, *Cursor) {
 	val := ks.Arena.Val(r)
 	switch kind := ks.Kind(r); {
@@ -110,10 +110,10 @@ func (e *Encoder) value(dst []byte, ks *keyspace.Keyspace, r data.Ref) ([]byte, 
 	return appendLength(dst, uint64(n)), Resume(ks, r, 0)
 }
 
-// scanBatch is how many elements of a table are written at a time.
+// scanBatch is the number of table elements that are encoded at a time.
 const scanBatch = 128
 
-// More appends the next elements of a large value, about most bytes. more is false once nothing is left.
+// More appends approximately limit more bytes of a large value. more is false once the value is complete.
 func (e *Encoder) More(dst []byte, remaining *Cursor, limit int) (out []byte, more bool) {
 	end := len(dst) + limit
 	switch object := remaining.object.(type) {
@@ -150,19 +150,19 @@ func (e *Encoder) More(dst []byte, remaining *Cursor, limit int) (out []byte, mo
 	return dst, !done
 }
 
-// Element appends an element of a large set, sorted set or hash. val is as in keyspace.Tabled.
+// Element appends an element of a large set, sorted set or hash. val is encoded as in keyspace.TableObject.
 func (e *Encoder) Element(dst []byte, kind keyspace.Kind, name, val []byte) []byte {
 	dst = e.text(dst, name)
 	switch kind {
 	case keyspace.Hash:
 		return e.text(dst, val)
-	case keyspace.SortedSet: // the score, as in the file
+	case keyspace.SortedSet: // val is the score, already in RDB format
 		return append(dst, val...)
 	}
 	return dst
 }
 
-// node appends a node of a list. Redis 7.0 has plain nodes only for what no listpack can hold.
+// node appends one node of a list. Redis 7.0 uses plain nodes only for elements that do not fit in any listpack.
 func (e *Encoder) node(dst, entries []byte, n int, plain bool) []byte {
 	switch {
 	case !plain:
@@ -179,5 +179,5 @@ func (e *Encoder) node(dst, entries []byte, n int, plain bool) []byte {
 	return dst
 }
 
-// mostPacked is up to how many bytes an element is written in a listpack.
+// maxPackedElement is the size in bytes below which a list element is written inside a listpack.
 const maxPackedElement = 1 << 29

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// BenchmarkWrite writes files of 10,000 keys.
+// BenchmarkWrite writes RDB files with 10,000 keys each.
 func BenchmarkWrite(b *testing.B) {
 	for _, c := range []struct{ name, command string }{
 		{"short", "SET key:%d value:%[1]d"},

@@ -1,7 +1,7 @@
 package rdb
 
-// Version is the version of the files that are written, Redis 7.0's. Newest is the newest that can be read, Redis
-// 8.8's. Valkey counts on its own since its version 9, which is newestValkey.
+// Version is the RDB version that this package writes, that of Redis 7.0. Newest is the newest version that it reads,
+// that of Redis 8.8. Valkey has had its own version numbers since Valkey 9, which writes newestValkey.
 const (
 	Version      = 10
 	Newest       = 14
@@ -9,32 +9,33 @@ const (
 	newestValkey = 80
 )
 
-// known tells whether files and payloads of a version can be read. What is new in one has types of its own.
+// supportedVersion reports whether files and payloads of the given version can be read. New features always use new
+// type bytes, so they are detected when they occur.
 func supportedVersion(version int) bool {
 	return version >= 1 && version <= Newest || version >= firstValkey && version <= newestValkey
 }
 
-// Opcodes stand where the type of a key's value does otherwise.
+// Opcodes appear in the position of a key's type byte.
 const (
-	opVendor       = 243 // in Redis the metadata of a key, in Valkey a slot migration
-	opSlotInfo     = 244 // slot, keys, keys that expire
-	opFunction     = 245 // source of a library
-	opOldFunction  = 246 // as Redis 7.0's release candidates wrote it
+	opVendor       = 243 // key metadata in Redis; a slot migration in Valkey
+	opSlotInfo     = 244 // slot, number of keys, number of keys with an expiry
+	opFunction     = 245 // source code of a function library
+	opOldFunction  = 246 // a function library as written by the Redis 7.0 release candidates
 	opModuleAux    = 247 // module, when, values
-	opIdle         = 248 // seconds since the next key was accessed
-	opFrequency    = 249 // how often the next key is accessed, a byte
+	opIdle         = 248 // idle time of the next key, in seconds
+	opFrequency    = 249 // access frequency of the next key, one byte
 	opAux          = 250 // name, value
-	opResize       = 251 // how many keys the database has, and how many of them expire
-	opExpiryMillis = 252 // of the next key, 8 bytes
-	opExpiry       = 253 // in seconds, 4 bytes
-	opDatabase     = 254 // the next keys' database
-	opEnd          = 255 // the checksum follows
+	opResize       = 251 // number of keys in the database, number of keys with an expiry
+	opExpiryMillis = 252 // expiry of the next key in milliseconds, 8 bytes
+	opExpiry       = 253 // expiry of the next key in seconds, 4 bytes
+	opDatabase     = 254 // database of the keys that follow
+	opEnd          = 255 // followed by the checksum
 )
 
-// Types of values.
+// Value types.
 const (
 	typeString         = 0
-	typeList           = 1 // elements
+	typeList           = 1 // a plain sequence of elements
 	typeSet            = 2
 	typeOldSortedSet   = 3 // scores as text
 	typeHash           = 4
@@ -50,11 +51,11 @@ const (
 	typeStream         = 15
 	typeHashListpack   = 16
 	typeZSetListpack   = 17
-	typeListNodes      = 18 // each a listpack, or one long element
+	typeListNodes      = 18 // each node is a listpack or one large element
 	typeStream2        = 19
 	typeSetListpack    = 20
 	typeStream3        = 21
-	typeOldHashTTL     = 22 // fields that expire
+	typeOldHashTTL     = 22 // a hash with per-field expiry
 	typeOldHashPackTTL = 23
 	typeHashTTL        = 24
 	typeHashPackTTL    = 25
@@ -63,26 +64,26 @@ const (
 	typeArray          = 28
 )
 
-// The containers of a node of typeListNodes.
+// Container types of a node in typeListNodes.
 const (
 	nodePlain  = 1
 	nodePacked = 2
 )
 
-// A length's first two bits tell how it is written.
+// The first two bits of a length select its encoding.
 const (
 	length6    = 0 << 6
 	length14   = 1 << 6
 	length32   = 0x80
 	length64   = 0x81
 	lengthMask = 3 << 6
-	special    = 3 << 6 // no length: the other bits tell how the text is written
+	special    = 3 << 6 // not a length; the other bits select a string encoding
 )
 
-// How a text is written that has no length.
+// String encodings that follow the special marker.
 const (
 	textInt8 = iota
 	textInt16
 	textInt32
-	textLZF // compressed length, length, data
+	textLZF // compressed length, uncompressed length, data
 )

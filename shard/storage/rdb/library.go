@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// maxLibraries and maxLibraryBytes bound the libraries of functions in a file or a payload.
+// maxLibraries and maxLibraryBytes limit the function libraries in a file or payload.
 const (
 	maxLibraries    = 1 << 14
 	maxLibraryBytes = 4 << 20
@@ -13,14 +13,14 @@ const (
 
 var (
 	errNoLibrary = errors.New("given type is not a function")
-	errLibraries = fmt.Errorf("more than %d libraries of functions, or more than %d bytes of them",
+	errLibraries = fmt.Errorf("more than %d function libraries, or more than %d bytes of library code",
 		maxLibraries, maxLibraryBytes)
 )
 
-// Libraries writes the code of libraries of functions.
+// Libraries writes the source code of function libraries.
 func (w *Writer) Libraries(codes []string) { w.write(encodeLibraries(&w.e, codes)) }
 
-// LibrariesPayload returns the payload of FUNCTION DUMP for libraries with this code.
+// LibrariesPayload returns the FUNCTION DUMP payload for libraries with the given source code.
 func LibrariesPayload(codes []string) []byte { return AppendFooter(encodeLibraries(&Encoder{}, codes)) }
 
 func encodeLibraries(e *Encoder, codes []string) (b []byte) {
@@ -30,7 +30,8 @@ func encodeLibraries(e *Encoder, codes []string) (b []byte) {
 	return b
 }
 
-// ReadLibraries returns the code of the libraries in a payload of FUNCTION DUMP. The error is ErrFooter if that is damaged.
+// ReadLibraries returns the source code of the libraries in a FUNCTION DUMP payload. It returns ErrFooter if the
+// version or checksum is invalid.
 func ReadLibraries(payload []byte) (codes []string, err error) {
 	if !hasFooter(payload) {
 		return nil, ErrFooter
@@ -52,7 +53,7 @@ func ReadLibraries(payload []byte) (codes []string, err error) {
 // appendLibrary reads the library that follows op.
 func appendLibrary(codes []string, d *decoder, op byte) []string {
 	first := ""
-	if op == opOldFunction { // release candidates of Redis 7.0 wrote name, engine and description apart
+	if op == opOldFunction { // the Redis 7.0 release candidates wrote name, engine and description separately
 		name := string(d.text())
 		first = "#!" + string(d.text()) + " name=" + name + "\n"
 		if d.length() != 0 {

@@ -13,11 +13,11 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// BenchmarkLoad reads the file that TROUPE_TEST_RDB names into 16 shards, one goroutine a processor.
+// BenchmarkLoad loads the file named by TROUPE_TEST_RDB into 16 shards, with one goroutine per processor.
 func BenchmarkLoad(b *testing.B) {
 	name := os.Getenv("TROUPE_TEST_RDB")
 	if name == "" {
-		b.Skip("TROUPE_TEST_RDB names no file")
+		b.Skip("TROUPE_TEST_RDB is not set")
 	}
 	const shards = 16
 	for b.Loop() {
@@ -68,7 +68,7 @@ func BenchmarkLoad(b *testing.B) {
 		for range jobs {
 			<-done
 		}
-		b.Logf("%d keys: read after %v, there after %v, %v", s.Keys, read, time.Since(began), err)
+		b.Logf("%d keys: read in %v, applied in %v, error %v", s.Keys, read, time.Since(began), err)
 		for _, ks := range all {
 			ks.Close()
 		}

@@ -5,30 +5,30 @@ import (
 	"math/bits"
 )
 
-// LZF is a sequence of runs: a byte below 32 is followed by that many bytes and one more; any other is a
-// copy of bytes that are already there: three bits of length, 13 of distance, and perhaps a byte of length
-// between them.
+// LZF data is a sequence of literal runs and back-references. A control byte n below 32 is followed by n+1 literal
+// bytes. Any other control byte starts a back-reference, which has 3 bits of length and 13 bits of distance, with an
+// optional extra length byte in between.
 
 const (
 	maxLiteral  = 32
-	maxMatch    = 264 // longest copy
+	maxMatch    = 264
 	maxDistance = 1 << 13
 	minMatch    = 3
-	longMatch   = 7 // in the three bits of length: a byte of length follows
+	longMatch   = 7 // a 3-bit length with this value is followed by a length byte
 
-	// lzfGrowth is more than how many times its length a text can have uncompressed.
+	// lzfGrowth is an upper bound on the ratio of uncompressed to compressed size.
 	lzfGrowth = maxMatch / minMatch
 
 	minHashBits, maxHashBits = 8, 14
 )
 
-// compressor compresses texts. Its zero value is ready for use.
+// compressor is an LZF compressor. The zero value is ready for use.
 type compressor struct {
-	last []uint32 // where three bytes with this hash were last, plus from
-	base uint32   // positions of the present text begin after it
+	last []uint32 // last position of each 3-byte hash, offset by base
+	base uint32   // entries up to base belong to earlier inputs
 }
 
-// append appends src compressed. It returns nil if that is not shorter by at least spare bytes.
+// append appends the compressed form of src to dst. It returns nil if compression does not save at least spare bytes.
 func (c *compressor) append(dst, src []byte, spare int) []byte {
 	if uint64(c.base)+uint64(len(src))+1 > 1<<32-1 {
 		*c = compressor{}
@@ -38,7 +38,7 @@ func (c *compressor) append(dst, src []byte, spare int) []byte {
 	}
 	shift := 33 - bits.Len(uint(len(c.last)))
 	limit := len(dst) + len(src) - spare
-	literal := 0 // where the present run of literals begins
+	literal := 0 // start of the current literal run
 	i := 0
 	for ; i+minMatch < len(src) && len(dst)+i-literal < limit; i++ {
 		word := binary.LittleEndian.Uint32(src[i:]) << 8
@@ -79,7 +79,8 @@ func appendMatch(dst []byte, distance, n int) []byte {
 	return append(dst, byte(longMatch<<5|distance>>8), byte(n-longMatch), byte(distance))
 }
 
-// expand appends what src stands for, which must have n bytes; false: it has not.
+// decompress appends the decompressed form of src to dst. It returns false if src is malformed or does not expand to
+// exactly n bytes.
 func decompress(dst, src []byte, n int) ([]byte, bool) {
 	from := len(dst)
 	for len(src) > 0 {

@@ -13,7 +13,7 @@ func TestChecksum(t *testing.T) {
 	}
 	long := bytes.Repeat([]byte("0123456789"), 1000)
 	if whole, parts := checksum(0, long), checksum(checksum(0, long[:17]), long[17:]); whole != parts {
-		t.Errorf("%x for the whole, %x for its parts", whole, parts)
+		t.Errorf("checksum is %x in one call and %x in two", whole, parts)
 	}
 }
 
@@ -34,17 +34,17 @@ func TestCompressionRoundTrip(t *testing.T) {
 			return
 		}
 		if len(compressed) > len(text)+4 {
-			t.Fatalf("%d bytes became %d", len(text), len(compressed)-4)
+			t.Fatalf("compression grew %d bytes to %d", len(text), len(compressed)-4)
 		}
 		got, ok := decompress([]byte("head"), compressed[4:], len(text))
 		if !ok || !bytes.Equal(got[4:], text) {
-			t.Fatalf("%q came back as %q, %v", text, got, ok)
+			t.Fatalf("%q decompressed to %q, ok %v", text, got, ok)
 		}
 		if _, ok := decompress(nil, compressed[4:], len(text)+1); ok {
-			t.Fatal("a wrong length was taken")
+			t.Fatal("decompress accepted a wrong length")
 		}
 	})
 	if compressed := c.append(nil, bytes.Repeat([]byte("a"), 10000), 0); len(compressed) > 200 {
-		t.Errorf("10000 times the same became %d bytes", len(compressed))
+		t.Errorf("10000 identical bytes compressed to %d bytes", len(compressed))
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// restored gives a keyspace the value of a payload.
+// restorePayload stores the value of a DUMP payload in ks under the name "key".
 func restorePayload(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) error {
 	var parts [][]byte
 	err := rdb.ReadPayload(payload, &keyspace.Entry{Name: []byte("key")}, cfg, cfg.MaxMemory, false, func(ops []byte) []byte {
@@ -35,52 +35,53 @@ func restorePayload(ks *keyspace.Keyspace, payload []byte, cfg *engine.Config) e
 	return nil
 }
 
-// hostile are values with what is wrong with them. A value begins with its type.
+// malformedValues maps the description of a defect or an unsupported feature to a value that has it. Each value starts
+// with its type byte.
 var malformedValues = map[string]string{
-	"a text of 2^60 bytes":                    "\x00\x81\x10\x00\x00\x00\x00\x00\x00\x00",
-	"a text that is longer than all":          "\x00\x80\x3f\xff\xff\xffabc",
-	"a bad compressed text":                   "\x00\xc3\x04\x14\x01ab\xff",
-	"a compressed text that is too long":      "\x00\xc3\x04\x80\x3f\xff\xff\xff\x01ab\xff",
-	"a compressed text that copies before it": "\x00\xc3\x03\x05\x00a\x20",
-	"an unknown way to write a text":          "\x00\xc7",
-	"a length that begins with 0x82":          "\x00\x82",
-	"a set of 2^60 elements":                  "\x02\x81\x10\x00\x00\x00\x00\x00\x00\x00\x01a",
-	"a list of 2^60 nodes":                    "\x12\x81\x10\x00\x00\x00\x00\x00\x00\x00\x02\x08",
-	"a node of an unknown kind":               "\x12\x01\x03\x01a",
-	"no elements":                             "\x02\x00",
-	"no elements in a listpack":               "\x10\x07\x07\x00\x00\x00\x00\x00\xff",
-	"a member twice":                          "\x02\x02\x01a\x01a",
-	"a number twice":                          "\x02\x02\xc0\x01\xc0\x01",
-	"a field twice":                           "\x04\x02\x01a\x01b\x01a\x01c",
-	"a field twice in a listpack":             "\x10\x12\x12\x00\x00\x00\x04\x00\x81f\x02\x81v\x02\x81f\x02\x01\x01\xff",
-	"a field without a value":                 "\x10\x0a\x0a\x00\x00\x00\x01\x00\x81f\x02\xff",
-	"a listpack with a wrong length":          "\x10\x11\x12\x00\x00\x00\x04\x00\x81f\x02\x81v\x02\x01\x01\x02\x01\xff",
-	"a listpack with a wrong entry":           "\x10\x11\x11\x00\x00\x00\x04\x00\x9ff\x02\x81v\x02\x01\x01\x02\x01\xff",
-	"a ziplist with a wrong entry":            "\x0d\x0f\x0f\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\x3fa\x00\xff",
-	"a ziplist with a wrong end":              "\x0a\x0e\x0e\x00\x00\x00\x0b\x00\x00\x00\x01\x00\x00\x01a\xff",
-	"a ziplist with a wrong count":            "\x0a\x0e\x0e\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\x01a\xff",
-	"a ziplist with a wrong length":           "\x0a\x11\x11\x00\x00\x00\x0d\x00\x00\x00\x02\x00\x00\x01a\x04\x01b\xff",
-	"a zipmap with a wrong count":             "\x09\x07\x02\x01a\x01\x00b\xff",
-	"a plain node without bytes":              "\x12\x01\x01\x00",
-	"a zipmap with a wrong length":            "\x09\x05\x01\x09a\x01\xff",
-	"a score that is not a number":            "\x05\x01\x01a\x00\x00\x00\x00\x00\x00\xf8\x7f",
-	"an old score that is not a number":       "\x03\x01\x01a\xfd",
-	"a score that is a word":                  "\x03\x01\x01a\x03abc",
-	"integers in disorder":                    "\x0b\x0c\x02\x00\x00\x00\x02\x00\x00\x00\x02\x00\x01\x00",
-	"more than a value":                       "\x00\x01ab",
-	"a stream that ends":                      "\x0f\x01",
-	"a stream whose node has no ID":           "\x0f\x01\x01a\x01b\x00\x00\x00\x00",
-	"a stream that counts wrongly":            "\x0f\x00\x05\x01\x01\x00",
-	"a stream whose node is no listpack":      "\x0f\x01\x10aaaaaaaaaaaaaaaa\x01b\x01\x01\x01\x00",
-	"an entry that is pending for nobody":     "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x01aaaaaaaaaaaaaaaabbbbbbbb\x01\x00",
-	"an entry that only a consumer has":       "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x01\x01caaaaaaaa\x01bbbbbbbbbbbbbbbb",
-	"a group twice":                           "\x0f\x00\x00\x01\x01\x02\x01g\x00\x00\x00\x00\x01g\x00\x00\x00\x00",
-	"a consumer twice":                        "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x02\x01caaaaaaaa\x00\x01caaaaaaaa\x00",
-	"a negative number of added entries":      "\x13\x00\x00\x01\x01\x00\x00\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff\x00",
-	"an unknown type":                         "\x63\x01",
-	"a module":                                "\x07\x81\x00\x00\x00\x00\x00\x00\x00\x00",
-	"a hash whose fields expire":              "\x16\x01\x05\x01a\x01b",
-	"a field without its expiry":              "\x17\x0d\x0d\x00\x00\x00\x02\x00\x81a\x02\x81b\x02\xff",
+	"string of 2^60 bytes":                "\x00\x81\x10\x00\x00\x00\x00\x00\x00\x00",
+	"string longer than the input":        "\x00\x80\x3f\xff\xff\xffabc",
+	"corrupt compressed string":           "\x00\xc3\x04\x14\x01ab\xff",
+	"oversized compressed string":         "\x00\xc3\x04\x80\x3f\xff\xff\xff\x01ab\xff",
+	"back-reference before the start":     "\x00\xc3\x03\x05\x00a\x20",
+	"unknown string encoding":             "\x00\xc7",
+	"length with prefix 0x82":             "\x00\x82",
+	"set of 2^60 elements":                "\x02\x81\x10\x00\x00\x00\x00\x00\x00\x00\x01a",
+	"list of 2^60 nodes":                  "\x12\x81\x10\x00\x00\x00\x00\x00\x00\x00\x02\x08",
+	"unknown list node kind":              "\x12\x01\x03\x01a",
+	"empty set":                           "\x02\x00",
+	"empty listpack":                      "\x10\x07\x07\x00\x00\x00\x00\x00\xff",
+	"duplicate member":                    "\x02\x02\x01a\x01a",
+	"duplicate integer":                   "\x02\x02\xc0\x01\xc0\x01",
+	"duplicate field":                     "\x04\x02\x01a\x01b\x01a\x01c",
+	"duplicate field in a listpack":       "\x10\x12\x12\x00\x00\x00\x04\x00\x81f\x02\x81v\x02\x81f\x02\x01\x01\xff",
+	"field without a value":               "\x10\x0a\x0a\x00\x00\x00\x01\x00\x81f\x02\xff",
+	"listpack with a wrong length":        "\x10\x11\x12\x00\x00\x00\x04\x00\x81f\x02\x81v\x02\x01\x01\x02\x01\xff",
+	"listpack with a corrupt entry":       "\x10\x11\x11\x00\x00\x00\x04\x00\x9ff\x02\x81v\x02\x01\x01\x02\x01\xff",
+	"ziplist with a corrupt entry":        "\x0d\x0f\x0f\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\x3fa\x00\xff",
+	"ziplist with a wrong tail offset":    "\x0a\x0e\x0e\x00\x00\x00\x0b\x00\x00\x00\x01\x00\x00\x01a\xff",
+	"ziplist with a wrong count":          "\x0a\x0e\x0e\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\x01a\xff",
+	"ziplist with a wrong length":         "\x0a\x11\x11\x00\x00\x00\x0d\x00\x00\x00\x02\x00\x00\x01a\x04\x01b\xff",
+	"zipmap with a wrong count":           "\x09\x07\x02\x01a\x01\x00b\xff",
+	"empty plain node":                    "\x12\x01\x01\x00",
+	"zipmap with a wrong length":          "\x09\x05\x01\x09a\x01\xff",
+	"NaN score":                           "\x05\x01\x01a\x00\x00\x00\x00\x00\x00\xf8\x7f",
+	"NaN score in the old format":         "\x03\x01\x01a\xfd",
+	"non-numeric score":                   "\x03\x01\x01a\x03abc",
+	"unsorted intset":                     "\x0b\x0c\x02\x00\x00\x00\x02\x00\x00\x00\x02\x00\x01\x00",
+	"trailing bytes":                      "\x00\x01ab",
+	"truncated stream":                    "\x0f\x01",
+	"stream node without an ID":           "\x0f\x01\x01a\x01b\x00\x00\x00\x00",
+	"stream with a wrong entry count":     "\x0f\x00\x05\x01\x01\x00",
+	"stream node that is not a listpack":  "\x0f\x01\x10aaaaaaaaaaaaaaaa\x01b\x01\x01\x01\x00",
+	"pending entry without a consumer":    "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x01aaaaaaaaaaaaaaaabbbbbbbb\x01\x00",
+	"consumer entry unknown to its group": "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x01\x01caaaaaaaa\x01bbbbbbbbbbbbbbbb",
+	"duplicate group":                     "\x0f\x00\x00\x01\x01\x02\x01g\x00\x00\x00\x00\x01g\x00\x00\x00\x00",
+	"duplicate consumer":                  "\x0f\x00\x00\x01\x01\x01\x01g\x00\x00\x00\x02\x01caaaaaaaa\x00\x01caaaaaaaa\x00",
+	"negative entries-added counter":      "\x13\x00\x00\x01\x01\x00\x00\x00\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff\x00",
+	"unknown type":                        "\x63\x01",
+	"a module":                            "\x07\x81\x00\x00\x00\x00\x00\x00\x00\x00",
+	"hash whose fields expire":            "\x16\x01\x05\x01a\x01b",
+	"field without its expiry":            "\x17\x0d\x0d\x00\x00\x00\x02\x00\x81a\x02\x81b\x02\xff",
 }
 
 func TestMalformedPayloads(t *testing.T) {
@@ -90,7 +91,7 @@ func TestMalformedPayloads(t *testing.T) {
 	for what, value := range malformedValues {
 		err := restorePayload(ks, rdb.AppendFooter([]byte(value)), cfg)
 		if !errors.As(err, new(*rdb.Error)) || ks.Len(0) != 0 {
-			t.Errorf("%s was taken: %v", what, err)
+			t.Errorf("%s: not rejected cleanly: %v", what, err)
 		}
 		t.Logf("%s: %v", what, err)
 		if unsupported := strings.HasPrefix(what, "a module") || strings.HasSuffix(what, "expire"); unsupported != errors.Is(err, rdb.ErrUnsupported) {
@@ -99,7 +100,8 @@ func TestMalformedPayloads(t *testing.T) {
 	}
 }
 
-// TestMemoryFollowsWhatArrives: neither announced lengths nor endless input take more memory than what is read.
+// TestMemoryBoundedByInput verifies that memory use is bounded by the bytes actually read, even with huge declared
+// lengths or endless input.
 func TestMemoryBoundedByInput(t *testing.T) {
 	read := func(in io.Reader, limit int) error {
 		emitted := 0
@@ -116,7 +118,7 @@ func TestMemoryBoundedByInput(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	for what, value := range malformedValues {
 		if err := read(strings.NewReader("REDIS0010"+value[:1]+"\x01k"+value[1:]), 1<<20); err == nil {
-			t.Errorf("%s was taken", what)
+			t.Errorf("%s: accepted", what)
 		}
 	}
 	if err := read(io.MultiReader(strings.NewReader("REDIS0010\x02\x01k\x81\x0f\xff\xff\xff\xff\xff\xff\xff"), zeros{}), 10<<20); err != io.ErrShortBuffer {
@@ -128,7 +130,7 @@ func TestMemoryBoundedByInput(t *testing.T) {
 	}
 }
 
-// zeros are empty texts without end.
+// zeros is an endless reader of zero bytes, which decode as empty strings.
 type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) {
@@ -160,7 +162,7 @@ func FuzzPayload(f *testing.F) {
 			again, more = new(rdb.Encoder).More(again, remaining, 100)
 		}
 		if err := restorePayload(ks, rdb.AppendFooter(again), h.Config); err != nil {
-			t.Errorf("%q was written again as %q: %v", value, again, err)
+			t.Errorf("%q was re-encoded as %q, which fails to load: %v", value, again, err)
 		}
 	})
 }
@@ -177,7 +179,7 @@ func FuzzFile(f *testing.F) {
 			ks.Close()
 		}
 		if err != nil && !errors.As(err, new(*rdb.Error)) {
-			t.Logf("of the import: %v", err)
+			t.Logf("import error: %v", err)
 		}
 	})
 }

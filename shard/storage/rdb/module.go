@@ -2,7 +2,7 @@ package rdb
 
 import "slices"
 
-// moduleName returns the name in a module's number: nine characters of six bits each, then its version.
+// moduleName extracts the name from a module ID, which consists of nine 6-bit characters followed by a version.
 func moduleName(id uint64) string {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	var name [9]byte
@@ -42,7 +42,7 @@ func (r *reader) skipModuleData() {
 		case moduleString:
 			r.text()
 		default:
-			r.fail("the data of the module %s has an item with the unknown tag %d", name, tag)
+			r.fail("the data of the module %s contains an item with unknown tag %d", name, tag)
 		}
 	}
 }

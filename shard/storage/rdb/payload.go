@@ -8,29 +8,32 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// A payload of DUMP is a value as in a file, the version of the format and a checksum.
+// A DUMP payload is an RDB-encoded value followed by a footer, which holds the format version and a checksum.
 const footerBytes = 2 + 8
 
-// ErrFooter means that a payload is damaged, or of a newer version.
-var ErrFooter = errors.New("the version or the checksum of a payload is wrong")
+// ErrFooter means that a payload is corrupt or has an unsupported version.
+var ErrFooter = errors.New("invalid payload version or checksum")
 
-// AppendFooter makes a value, which Encoder.Value has written, a payload.
+// AppendFooter turns a value written by Encoder.Value into a DUMP payload.
 func AppendFooter(value []byte) []byte {
 	value = binary.LittleEndian.AppendUint16(value, Version)
 	return binary.LittleEndian.AppendUint64(value, checksum(0, value))
 }
 
-// hasFooter tells whether a payload ends with a known version and its checksum.
+// hasFooter reports whether a payload ends with a supported version and a correct checksum.
 func hasFooter(payload []byte) bool {
 	end := len(payload) - footerBytes
 	return end >= 0 && supportedVersion(int(binary.LittleEndian.Uint16(payload[end:]))) &&
 		binary.LittleEndian.Uint64(payload[end+2:]) == checksum(0, payload[:end+2])
 }
 
-// ReadPayload reads the payload of DUMP as the value of a key, of any version that Read takes too. It gives take the
-// operations for it, in parts, each of which may have an Import of its own. take returns the memory for the next one,
-// or nil. What take gets is right only if there is no error in the end. Who reads a payload again, which had none, says so.
-// The error wraps ErrTooLarge if the value needs more than limit bytes of memory; a limit of 0 allows any size.
+// ReadPayload decodes a DUMP payload as the value of key. It supports the same versions as Read.
+//
+// It passes the resulting operations to emit in chunks, each of which can be applied by a separate keyspace.Import.
+// emit returns a buffer to reuse for the next chunk, or nil. The chunks are valid only if ReadPayload returns no error.
+// Set validated if the payload has already been read successfully, to skip the checksum and duplicate checks.
+//
+// The error wraps ErrTooLarge if the value needs more than limit bytes of memory. A limit of 0 allows any size.
 func ReadPayload(
 	payload []byte, key *keyspace.Entry, cfg *engine.Config, limit int64, validated bool, emit func(ops []byte) (next []byte),
 ) error {
@@ -50,9 +53,9 @@ func ReadPayload(
 	switch {
 	case d.err != nil:
 	case empty:
-		d.fail("a %v without elements", d.kind)
+		d.fail("empty %v", d.kind)
 	case d.at < len(d.buf):
-		d.fail("the value ends before the payload")
+		d.fail("unexpected bytes after the value")
 	}
 	if d.err != nil {
 		return &Error{Offset: d.offset(), DB: int(key.DB), Key: string(key.Name), Err: d.err}

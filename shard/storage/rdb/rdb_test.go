@@ -16,7 +16,7 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// save writes all keys of a keyspace to a file, large values in pieces of so many bytes.
+// save encodes all keys of a keyspace as an RDB file, writing large values in chunks of the given size.
 func save(t testing.TB, ks *keyspace.Keyspace, e *rdb.Encoder, chunk int) []byte {
 	t.Helper()
 	var file bytes.Buffer
@@ -48,7 +48,7 @@ const testShards = 4
 
 func shardOf(in uint16) int { return int(in) * testShards / slot.Count }
 
-// load reads a file into as many keyspaces, with the seed of the engine tests.
+// load reads an RDB file into testShards keyspaces, using the same seed as the engine tests.
 func load(file []byte, now int64, cfg *engine.Config) ([]*keyspace.Keyspace, *rdb.Summary, error) {
 	all, imports := make([]*keyspace.Keyspace, testShards), make([]*keyspace.Import, testShards)
 	for i := range all {
@@ -66,7 +66,7 @@ func load(file []byte, now int64, cfg *engine.Config) ([]*keyspace.Keyspace, *rd
 	return all, s, err
 }
 
-// same holds all keys of a shard against those that were loaded.
+// checkSameKeys verifies that the loaded keyspaces together hold exactly the keys of ks.
 func checkSameKeys(t *testing.T, ks *keyspace.Keyspace, all []*keyspace.Keyspace) {
 	t.Helper()
 	for db := range keyspace.Databases {
@@ -94,7 +94,7 @@ type seedCommand struct {
 	args []string
 }
 
-// lines are commands that make keys of all kinds and encodings.
+// seedCommands returns commands that create keys of every type and encoding.
 func seedCommands(now int64) (all []seedCommand) {
 	at := func(seconds int64) string { return fmt.Sprint(now + 1000*seconds) }
 	do := func(words ...string) { all = append(all, seedCommand{0, words}) }
@@ -109,7 +109,8 @@ func seedCommands(now int64) (all []seedCommand) {
 		words := map[string][]string{}
 		for j := range n {
 			text, number := fmt.Sprintf("element %d", j), fmt.Sprint(j*j*j*997-5)
-			do("RPUSH", fmt.Sprintf("list of %d", i), text) // one after the other, as many at once make it long earlier
+			// Push singly, because a batch would convert the encoding earlier.
+			do("RPUSH", fmt.Sprintf("list of %d", i), text)
 			words["texts"] = append(words["texts"], text, number)
 			words["HSET"] = append(words["HSET"], text, number, number, text)
 			words["SADD"] = append(words["SADD"], number)
@@ -145,7 +146,7 @@ func seedCommands(now int64) (all []seedCommand) {
 	return all
 }
 
-// fill gives a shard keys of all kinds and encodings.
+// fill populates a shard with keys of every type and encoding.
 func fill(h *enginetest.Harness) {
 	for _, l := range seedCommands(h.Now) {
 		h.DB = l.db
@@ -154,7 +155,7 @@ func fill(h *enginetest.Harness) {
 	h.DB = 0
 }
 
-// deliver makes entries pending for consumers.
+// deliver creates pending entries for stream consumers.
 func deliver(h *enginetest.Harness) {
 	h.Do("~xreadgroup stream > 20 g alice")
 	h.Do("~xreadgroup stream > 200 g bob")
@@ -177,7 +178,7 @@ func TestFileRoundTrip(t *testing.T) {
 		}
 		checkSameKeys(t, h.Engine.KS, all)
 		if _, s, err := load(file, h.Now+50000, h.Config); err != nil || s.Expired != 1 {
-			t.Errorf("%d keys have expired, want 1, %v", s.Expired, err)
+			t.Errorf("%d keys expired, want 1 (error %v)", s.Expired, err)
 		}
 	}
 }
@@ -188,12 +189,12 @@ func TestCorruptionIsDetected(t *testing.T) {
 	file := save(t, h.Engine.KS, &rdb.Encoder{}, 1000)
 	for i := range file {
 		if _, _, err := load(file[:i], h.Now, h.Config); !errors.As(err, new(*rdb.Error)) {
-			t.Errorf("the first %d bytes were taken: %v", i, err)
+			t.Errorf("file truncated to %d bytes was not rejected cleanly: %v", i, err)
 		}
 		damaged := bytes.Clone(file)
 		damaged[i] ^= 4
 		if _, _, err := load(damaged, h.Now, h.Config); err == nil {
-			t.Errorf("damage of byte %d was not found", i)
+			t.Errorf("corruption at byte %d was not detected", i)
 		}
 	}
 }

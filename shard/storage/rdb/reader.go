@@ -12,55 +12,56 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// maxProperties and maxProperty bound what Summary keeps of a file's properties.
+// maxProperties and maxProperty limit the number and the size of the auxiliary fields that a Summary retains.
 const (
 	maxProperties = 64
 	maxProperty   = 1 << 10
 )
 
-// ErrNotThere is wrapped by errors about what Troupe does not have yet, as a type of value.
+// ErrUnsupported is wrapped by errors about features that Troupe does not support yet, such as certain value types.
 //
 //lint:ignore ST1005 it begins with a name
-var ErrUnsupported = errors.New("Troupe does not have yet")
+var ErrUnsupported = errors.New("Troupe does not support yet")
 
-// Options are what Read needs to know.
+// Options configures Read.
 type Options struct {
-	Config *engine.Config // decides which collections are small
-	Now    int64          // Unix milliseconds; keys whose time has come are left out, unless Config says NoExpiry
+	Config *engine.Config // determines which collections use a compact encoding
+	Now    int64          // Unix milliseconds; expired keys are skipped unless Config.NoExpiry is set
 	Shards int
 	Shard  func(slot uint16) int
-	// Take takes operations for a keyspace.Import of a shard. They are to be carried out in the order of
-	// the calls, by one Import or by one each. It returns the memory for the next ones, or nil. An error ends the reading.
+	// Emit receives a batch of operations for a shard. The batches must be applied in order, either by one
+	// keyspace.Import or by one each. Emit returns a buffer to reuse for the next batch, or nil. An error stops the
+	// read.
 	Emit func(shard int, ops []byte) (next []byte, err error)
-	// Progress, if not nil, is told now and then how many more keys were read.
+	// Progress, if not nil, is called periodically with the number of keys read since the previous call.
 	Progress func(keys int)
-	// MaxValue is how many bytes of memory one value may take. 0 allows any size.
+	// MaxValue is the maximum number of bytes of memory for one value. 0 allows any size.
 	MaxValue int64
-	// Strict finds repeated elements in large collections too. Without it the keyspace.Import finds them.
+	// Strict enables duplicate detection for large collections too. Otherwise that is left to the keyspace.Import.
 	Strict bool
 }
 
-// Summary is what a file had.
+// Summary describes the contents of a file.
 type Summary struct {
 	Version    int
-	Keys       int // given to Take. If the shards have fewer in the end, a key was there twice.
-	Expired    int // left out
-	Empty      int // left out: collections without elements, which an old Redis may have written
+	Keys       int // keys passed to Emit; if the shards end up with fewer, the file had duplicate keys
+	Expired    int // keys skipped because they had expired
+	Empty      int // empty collections skipped; old Redis versions may write them
 	Bytes      int64
 	Properties map[string]string
-	Libraries  []string // the code of libraries of functions
-	Rest       []byte   // what was read beyond the end of the file
-	// SkippedModules names the modules whose data outside of keys, such as index definitions, was left out.
+	Libraries  []string // source code of the function libraries
+	Rest       []byte   // bytes that were read beyond the end of the file
+	// SkippedModules lists the modules whose auxiliary data, such as index definitions, was skipped.
 	SkippedModules []string
-	// Memory estimates how many bytes the keys of each shard take. The estimate is on the low side.
+	// Memory is the estimated number of bytes that each shard's keys need. It tends to underestimate.
 	Memory []int64
 }
 
-// Error tells where a file or a payload is wrong.
+// Error reports where a file or payload is invalid.
 type Error struct {
 	Offset int64
 	DB     int
-	Key    string // that was being read, empty: none
+	Key    string // the key that was being read, if any
 	Err    error
 }
 
@@ -74,22 +75,22 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// reader reads a file.
+// reader reads an RDB file.
 type reader struct {
 	decoder
 	Options
 	Summary
-	batches   [][]byte // of operations, by shard
-	shard     int      // of the present key
-	from      int      // where its operations begin
-	key       []byte   // the present one
-	idle      int64    // of the next key, -1: unknown
+	batches   [][]byte // pending operations, by shard
+	shard     int      // shard of the current key
+	from      int      // offset of the current key's operations in its batch
+	key       []byte   // the current key
+	idle      int64    // idle time of the next key, or -1 if unknown
 	frequency int
-	reported  int // keys, to Progress
+	reported  int // number of keys already reported to Progress
 }
 
-// Read reads an RDB file, of Redis 2.4 to 8.8 and Valkey up to 9.1. It reads up to its end, and perhaps
-// on. All errors but those of Take are an *Error.
+// Read reads an RDB file written by Redis 2.4 to 8.8 or by Valkey up to 9.1. It may read past the end of the file; see
+// Summary.Rest. Errors from Options.Emit are returned unchanged, and all others are of type *Error.
 func Read(in io.Reader, o Options) (*Summary, error) {
 	r := &reader{Options: o, batches: make([][]byte, o.Shards)}
 	r.cfg, r.in, r.buf = o.Config, in, make([]byte, 0, readBuffer)
@@ -114,10 +115,10 @@ func Read(in io.Reader, o Options) (*Summary, error) {
 	return &r.Summary, &Error{Offset: r.Bytes, DB: int(r.DB), Key: string(r.key), Err: r.err}
 }
 
-// takeError is an error of Take.
+// emitError marks an error returned by Options.Emit.
 type emitError struct{ error }
 
-// begin reads the first bytes, which tell the version.
+// readHeader reads the magic string and the version.
 func (r *reader) readHeader() {
 	head := string(r.raw(len("REDIS0010")))
 	if r.err != nil {
@@ -130,21 +131,21 @@ func (r *reader) readHeader() {
 	version, err := strconv.Atoi(digits)
 	switch {
 	case !ok || err != nil:
-		r.fail("this is no RDB file")
+		r.fail("not an RDB file")
 	case !supportedVersion(version):
-		r.fail("version %d of RDB files, and the newest that can be read is %d", version, Newest)
+		r.fail("unsupported RDB version %d; the newest supported version is %d", version, Newest)
 	}
 	r.Version, r.valkey = version, version >= firstValkey
 	r.resetKey()
 }
 
-// forget forgets what was said about the last key.
+// resetKey clears the state of the previous key.
 func (r *reader) resetKey() {
 	r.Expiry, r.idle, r.frequency, r.key = 0, -1, -1, r.key[:0]
 	r.resetBudget()
 }
 
-// next reads up to the end of the next key, and tells whether there may be another.
+// next reads one opcode or key, and reports whether more may follow.
 func (r *reader) next() bool {
 	switch op := r.byte(); op {
 	case opEnd:
@@ -153,7 +154,7 @@ func (r *reader) next() bool {
 	case opDatabase:
 		db := r.length()
 		if db >= keyspace.Databases {
-			r.fail("database %d, and there are %d", db, keyspace.Databases)
+			r.fail("database %d is out of range; there are only %d databases", db, keyspace.Databases)
 			return false
 		}
 		r.DB = uint8(db)
@@ -183,7 +184,7 @@ func (r *reader) next() bool {
 		if r.valkey {
 			r.fail("%w", ErrSlotMigration)
 		} else {
-			r.fail("metadata that a module has attached to a key, which %w", ErrUnsupported)
+			r.fail("module metadata attached to a key, which %w", ErrUnsupported)
 		}
 	default:
 		r.entry(op)
@@ -192,9 +193,9 @@ func (r *reader) next() bool {
 }
 
 // ErrSlotMigration is the error for a snapshot that Valkey wrote while it was importing slots from another node.
-var ErrSlotMigration = errors.New("the source was in the middle of a slot migration: wait for its end")
+var ErrSlotMigration = errors.New("the source was in the middle of a slot migration: retry after it has finished")
 
-// expires sets the next key's expiry. One before 1970 is over too.
+// setExpiry sets the expiry of the next key. A time before 1970 is clamped so that it still counts as expired.
 func (r *reader) setExpiry(at int64) { r.Expiry = max(at, 1) }
 
 func (r *reader) readAux() {
@@ -205,7 +206,8 @@ func (r *reader) readAux() {
 	}
 }
 
-// checksum compares the file's with its bytes. Files before version 5 have none, and 0 is none.
+// verifyChecksum compares the stored checksum with the computed one. Files before version 5 have no checksum, and a
+// stored value of 0 disables the check.
 func (r *reader) verifyChecksum() {
 	if r.Version < 5 {
 		return
@@ -213,7 +215,7 @@ func (r *reader) verifyChecksum() {
 	r.updateChecksum()
 	want := r.crc
 	if got := r.uint64(); r.err == nil && got != 0 && got != want {
-		r.fail("the file is damaged: its checksum is %x, that of its bytes %x", got, want)
+		r.fail("the file is damaged: stored checksum is %x, computed checksum is %x", got, want)
 	}
 }
 
@@ -255,10 +257,10 @@ func (r *reader) entry(kind byte) {
 	}
 }
 
-// over tells whether the present key has expired.
+// expired reports whether the current key has expired.
 func (r *reader) expired() bool { return r.Expiry != 0 && r.Expiry <= r.Now && !r.Config.NoExpiry }
 
-// takeFull gives the operations so far of a large value away.
+// flushPartial emits the operations produced so far for a large value, or discards them if the key has expired.
 func (r *reader) flushPartial() {
 	switch {
 	case r.expired():
@@ -270,7 +272,7 @@ func (r *reader) flushPartial() {
 	}
 }
 
-// take gives a shard's operations away.
+// flushShard emits a shard's pending operations.
 func (r *reader) flushShard(shard int) {
 	ops := r.batches[shard]
 	if r.err != nil || len(ops) == 0 {

@@ -14,18 +14,18 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// startRedis starts a redis-server that reads file, if there is one, or skips; TROUPE_REQUIRE_REDIS=1 makes the skip
-// a failure.
+// startRedis starts a redis-server that loads file, unless file is nil. It skips the test if redis-server is not
+// installed, or fails it with TROUPE_REQUIRE_REDIS=1.
 func startRedis(t *testing.T, file []byte, options ...string) (c *redis.Client, dir string) {
 	t.Helper()
 	bin, err := exec.LookPath("redis-server")
 	if err != nil {
 		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("redis-server is required and not installed")
+			t.Fatal("redis-server is required but not installed")
 		}
 		t.Skip("redis-server is not installed")
 	}
-	if dir, err = os.MkdirTemp("", "troupe"); err != nil { // t.TempDir's names are too long for sockets
+	if dir, err = os.MkdirTemp("", "troupe"); err != nil { // t.TempDir paths are too long for a Unix socket
 		t.Fatal(err)
 	}
 	if file != nil {
@@ -55,11 +55,11 @@ func startRedis(t *testing.T, file []byte, options ...string) (c *redis.Client, 
 	}
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
-	t.Fatalf("redis-server does not answer: %v\n%s", err, log.Bytes())
+	t.Fatalf("redis-server is not responding: %v\n%s", err, log.Bytes())
 	return nil, ""
 }
 
-// saved returns what redis-server saves.
+// saveRedis runs SAVE on redis-server and returns the resulting file.
 func saveRedis(t *testing.T, c *redis.Client, dir string) []byte {
 	t.Helper()
 	if err := c.Save(t.Context()).Err(); err != nil {
@@ -72,7 +72,7 @@ func saveRedis(t *testing.T, c *redis.Client, dir string) []byte {
 	return file
 }
 
-// run runs commands in one pipeline.
+// run sends the commands to redis-server in one pipeline.
 func run(t *testing.T, c *redis.Client, all []seedCommand) {
 	t.Helper()
 	_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
@@ -91,7 +91,7 @@ func run(t *testing.T, c *redis.Client, all []seedCommand) {
 	}
 }
 
-// TestRedisReadsOurFiles, and what it then saves is the same.
+// TestRedisReadsTroupeFiles verifies that Redis loads a file written by Troupe and then saves the same data.
 func TestRedisReadsTroupeFiles(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.Now = time.Now().UnixMilli()
@@ -111,7 +111,8 @@ func TestRedisReadsTroupeFiles(t *testing.T) {
 	}
 }
 
-// TestWeReadRedisFiles: the same commands make the same keys.
+// TestTroupeReadsRedisFiles runs the same commands on Troupe and Redis and verifies that Redis's file loads as the keys
+// that Troupe has.
 func TestTroupeReadsRedisFiles(t *testing.T) {
 	for _, options := range [][]string{{"--rdbcompression", "no"}, {"--maxmemory-policy", "allkeys-lfu"}, {"--maxmemory-policy", "allkeys-lru"}} {
 		c, dir := startRedis(t, nil, options...)

@@ -8,34 +8,36 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// The forms of a sequence. Redis 7 writes listpacks, before it had ziplists, and long ago zipmaps.
+// The encodings of a sequence. Redis 7 writes listpacks, earlier versions wrote ziplists, and very old versions wrote
+// zipmaps.
 const (
 	formListpack = iota
 	formZiplist
 	formZipmap
 )
 
-// sequence is the texts of a small collection. Its next text and the one before are valid together.
+// sequence iterates over the strings of a compactly encoded collection. The two most recently returned strings are
+// valid at the same time.
 type sequence struct {
 	rest   []byte
-	head   []byte // in the forms of before Redis 7
+	head   []byte // the header; needed only for ziplists and zipmaps
 	form   byte
-	bad    bool // it is malformed
+	bad    bool // the input is malformed
 	odd    int
 	digits [2][num.MaxIntLen]byte
 
-	n       int // texts so far
-	prevLen int // bytes of the last entry of a ziplist
-	at      int // where it begins
+	n       int // number of strings read so far
+	prevLen int // size of the previous ziplist entry
+	at      int // offset of that entry
 }
 
-// heads are how many bytes stand before the texts.
+// headerSizes is the header size in bytes of each encoding.
 var headerSizes = [...]int{formListpack: listpack.Start, formZiplist: 10, formZipmap: 1}
 
-// terminator ends every form.
+// terminator is the last byte in every encoding.
 const terminator = 0xFF
 
-// sequenceOf reads the texts of b, which may be malformed.
+// newSequence returns an iterator over the strings in b, which may be malformed.
 func newSequence(form byte, b []byte) *sequence {
 	s := &sequence{form: form}
 	s.bad = len(b) <= headerSizes[form] || b[len(b)-1] != terminator
@@ -52,7 +54,8 @@ func newSequence(form byte, b []byte) *sequence {
 	return s
 }
 
-// whole tells, after the last text, whether there were as many as the sequence says of itself.
+// complete reports whether the sequence was well-formed and consistent with its header. Call it after reading the last
+// string.
 func (s *sequence) complete() bool {
 	switch {
 	case s.bad:
@@ -66,7 +69,7 @@ func (s *sequence) complete() bool {
 	return true
 }
 
-// next returns the next text; false: there is none, or the rest is malformed.
+// next returns the next string. ok is false at the end, or if the input is malformed.
 func (s *sequence) next() (text []byte, ok bool) {
 	if len(s.rest) == 0 || s.bad {
 		return nil, false
@@ -94,7 +97,7 @@ func (s *sequence) next() (text []byte, ok bool) {
 
 func (s *sequence) integer(n int64) []byte { return num.AppendInt(s.digits[s.odd][:0], n) }
 
-// cut returns the next n bytes.
+// cut consumes and returns the next n bytes.
 func (s *sequence) cut(n uint64) []byte {
 	if n > uint64(len(s.rest)) {
 		s.bad, s.rest = true, nil
@@ -105,20 +108,22 @@ func (s *sequence) cut(n uint64) []byte {
 	return b
 }
 
-// Integers in ziplists, by their first byte. The bits of a short one are in it.
+// First bytes of the integer encodings in a ziplist. A short integer is stored in that byte itself.
 const (
 	zipInt16 = 0xC0
 	zipInt32 = 0xD0
 	zipInt64 = 0xE0
 	zipInt24 = 0xF0
 	zipInt8  = 0xFE
-	zipShort = 0xF1 // is 0, 0xFD is 12
+	zipShort = 0xF1 // 0xF1 is 0 and 0xFD is 12
 )
 
-// longBefore stands before a length of four bytes, in ziplists that of the entry before, in zipmaps the next.
+// longLength introduces a four-byte length: that of the previous entry in a ziplist, or that of the next string in a
+// zipmap.
 const longLength = 254
 
-// zipped reads an entry of a ziplist: the length of the one before it, then kind and length, then the text.
+// ziplistEntry reads a ziplist entry, which consists of the previous entry's length, the encoding and length, and the
+// data.
 func (s *sequence) ziplistEntry() []byte {
 	prevLen := int(s.cut(1)[0])
 	if prevLen == longLength {
@@ -152,8 +157,7 @@ func (s *sequence) ziplistEntry() []byte {
 	return nil
 }
 
-// mapped reads a text of a zipmap: every second one has a byte before it that tells how many unused bytes are
-// behind it.
+// zipmapEntry reads a zipmap string. Every value is preceded by a byte that gives the number of unused bytes after it.
 func (s *sequence) zipmapEntry() []byte {
 	n := uint64(s.cut(1)[0])
 	switch {

@@ -11,34 +11,34 @@ import (
 )
 
 const (
-	// readBuffer is how many bytes are read at once.
+	// readBuffer is the size of the input buffer in bytes.
 	readBuffer = 256 << 10
-	// maxText is the length of the longest text that is taken: more than Redis allows.
+	// maxText is the length of the longest string that is accepted. It exceeds what Redis allows.
 	maxText = 1 << 30
-	// keptText is how much memory for texts is kept.
+	// maxRetainedBuffer is the size of the largest string buffer that is kept for reuse.
 	maxRetainedBuffer = 1 << 20
 )
 
-var errTruncated = errors.New("it ends too early")
+var errTruncated = errors.New("the input ends too early")
 
-// source is what is read: a file, or a payload in memory. After an error err is set, and all that follows
-// is empty. Texts are valid until the next one is read.
+// source reads from a file or from a payload in memory. The first error is stored in err, and all later reads return
+// empty values. A returned string is valid until the next read.
 type source struct {
-	in          io.Reader // nil: nothing follows buf
+	in          io.Reader // nil if buf holds the entire input
 	buf         []byte
-	at          int   // the next byte of buf
-	base        int64 // how many bytes were before buf
+	at          int   // index of the next byte in buf
+	base        int64 // offset of buf in the input
 	crc         uint64
-	checksummed int // up to where buf is in crc
+	checksummed int // number of bytes of buf that crc covers
 	err         error
 	budget      budget
 
 	digits    [num.MaxIntLen]byte
-	longBuf   []byte // a text that was longer than buf
-	expandBuf []byte // one that was compressed
+	longBuf   []byte // holds a string that was longer than buf
+	expandBuf []byte // holds a decompressed string
 }
 
-// offset returns where the next byte is.
+// offset returns the position of the next byte in the input.
 func (s *source) offset() int64 { return s.base + int64(s.at) }
 
 func (s *source) fail(format string, args ...any) {
@@ -49,7 +49,7 @@ func (s *source) fail(format string, args ...any) {
 	}
 }
 
-// has tells whether n more bytes are in buf, which must have room for them.
+// ensure makes n more bytes available in buf and reports whether it succeeded. n must not exceed the capacity of buf.
 func (s *source) ensure(n int) bool { return len(s.buf)-s.at >= n || s.fill(n) }
 
 func (s *source) fill(n int) bool {
@@ -73,7 +73,7 @@ func (s *source) fill(n int) bool {
 	return err == nil
 }
 
-// sum adds what was read to crc.
+// updateChecksum adds the bytes consumed so far to crc.
 func (s *source) updateChecksum() {
 	s.crc = checksum(s.crc, s.buf[s.checksummed:s.at])
 	s.checksummed = s.at
@@ -87,7 +87,7 @@ func (s *source) byte() byte {
 	return s.buf[s.at-1]
 }
 
-// bytes returns the next n bytes, at most 8 of them.
+// bytes returns the next n bytes. n must not exceed 8.
 func (s *source) bytes(n int) []byte {
 	if !s.ensure(n) {
 		return make([]byte, n)
@@ -98,7 +98,7 @@ func (s *source) bytes(n int) []byte {
 
 func (s *source) uint64() uint64 { return binary.LittleEndian.Uint64(s.bytes(8)) }
 
-// head reads a length, or with special how a text is written instead.
+// lengthOrEncoding reads a length. If special is true, n is a string encoding instead.
 func (s *source) lengthOrEncoding() (n uint64, special bool) {
 	switch b := s.byte(); {
 	case b&lengthMask == length6:
@@ -112,22 +112,22 @@ func (s *source) lengthOrEncoding() (n uint64, special bool) {
 	case b == length64:
 		return binary.BigEndian.Uint64(s.bytes(8)), false
 	default:
-		s.fail("a length begins with %#x", b)
+		s.fail("invalid length prefix %#x", b)
 		return 0, false
 	}
 }
 
-// length reads a length or a number.
+// length reads a length-encoded number.
 func (s *source) length() uint64 {
 	n, special := s.lengthOrEncoding()
 	if special {
-		s.fail("a text where a number belongs")
+		s.fail("expected a number but found a string encoding")
 		return 0
 	}
 	return n
 }
 
-// textLength reads the length of a text.
+// textLength reads the length of a string.
 func (s *source) textLength() int {
 	n := s.length()
 	if !s.checkLength(n) {
@@ -138,12 +138,12 @@ func (s *source) textLength() int {
 
 func (s *source) checkLength(n uint64) bool {
 	if n > maxText {
-		s.fail("a text of %d bytes, more than %d", n, maxText)
+		s.fail("string of %d bytes exceeds the limit of %d", n, maxText)
 	}
 	return n <= maxText
 }
 
-// text reads a text.
+// text reads a string in any encoding.
 func (s *source) text() []byte {
 	n, special := s.lengthOrEncoding()
 	if !special {
@@ -162,14 +162,14 @@ func (s *source) text() []byte {
 	case textLZF:
 		return s.compressed()
 	}
-	s.fail("a text is written in an unknown way, %d", n)
+	s.fail("unknown string encoding %d", n)
 	return nil
 }
 
 func (s *source) compressed() []byte {
 	compressedLen, n := s.textLength(), s.textLength()
 	if n > compressedLen*lzfGrowth {
-		s.fail("%d bytes cannot be %d bytes compressed", n, compressedLen)
+		s.fail("uncompressed length %d is impossible for compressed length %d", n, compressedLen)
 		return nil
 	}
 	packed := s.raw(compressedLen)
@@ -178,12 +178,12 @@ func (s *source) compressed() []byte {
 	}
 	var ok bool
 	if s.expandBuf, ok = decompress(slices.Grow(s.expandBuf[:0], n), packed, n); !ok {
-		s.fail("a compressed text is damaged")
+		s.fail("corrupt compressed string")
 	}
 	return s.expandBuf
 }
 
-// raw reads n bytes. Memory is taken for what has arrived only.
+// raw reads n bytes. It allocates memory only as the data arrives.
 func (s *source) raw(n int) []byte {
 	if n <= len(s.buf)-s.at || s.in != nil && n <= cap(s.buf) {
 		if !s.ensure(n) {
@@ -201,7 +201,7 @@ func (s *source) raw(n int) []byte {
 	return s.longBuf
 }
 
-// trim gives back the memory of very long texts.
+// releaseBuffers drops the buffers that have grown beyond maxRetainedBuffer.
 func (s *source) releaseBuffers() {
 	if cap(s.longBuf) > maxRetainedBuffer {
 		s.longBuf = nil

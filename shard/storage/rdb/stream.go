@@ -11,10 +11,10 @@ import (
 	"github.com/troupedb/troupe/shard/types/stream"
 )
 
-// A stream is nodes, each the ID of its first entry and a listpack, then what the stream knows of its entries, and
-// its consumer groups. A listpack has a head: how many entries it has and how many are deleted, how many fields the
-// first entry had and their names, and 0; then entries: flags, ID less the node's, the number of fields, names and
-// values, and how many elements the entry has. Names and their number are missing where they are those of the head.
+// An RDB stream consists of its nodes, its metadata and its consumer groups. Each node is a base ID and a listpack. The
+// listpack starts with a header: the live and deleted entry counts, the number of fields in the first entry, their
+// names, and 0. Each entry then has flags, its ID relative to the base, the number of fields, names and values, and its
+// own element count. The field count and names are omitted if they match the header.
 const (
 	entryDeleted    = 1
 	entrySameFields = 2
@@ -24,11 +24,11 @@ const idBytes = 16
 
 // Estimates for the memory budget.
 const (
-	// A stream that is loaded keeps the names of its fields once for each node of at most this size.
+	// A loaded stream stores its field names once per node, and a node is at most this large.
 	nodeBytes, nodeEntries = 4096, 100
 	// fieldOverhead is the temporary memory for each field of the entry that is being loaded.
 	fieldOverhead = 48
-	// partOverhead is the memory of a group, a consumer or a pending entry, without names.
+	// partOverhead is the memory of a group, consumer or pending entry, excluding names.
 	partOverhead = 48
 )
 
@@ -77,7 +77,7 @@ func (e *Encoder) streamNode(dst []byte, s *stream.Stream, i int) []byte {
 	return e.text(e.text(dst, appendID(nil, base)), p)
 }
 
-// streamEnd appends what stands behind the nodes.
+// streamTrailer appends the stream's metadata and consumer groups, which follow the nodes.
 func (e *Encoder) streamTrailer(dst []byte, s *stream.Stream) []byte {
 	state := s.State()
 	w := groupWriter{e: e, dst: appendNumbers(dst, uint64(state.Entries), state.Last.Ms, state.Last.Seq,
@@ -117,11 +117,11 @@ func (w *groupWriter) ConsumerPending(id stream.ID) { w.dst = appendID(w.dst, id
 type streamReader struct {
 	*decoder
 	build stream.Builder
-	first stream.ID // of the entries so far
+	first stream.ID // ID of the first entry read
 	last  stream.ID
-	n     int      // entries
-	names [][]byte // of the node's first entry
-	texts []byte   // of an entry
+	n     int      // number of entries read
+	names [][]byte // field names of the node's first entry
+	texts []byte   // encoded fields and values of the current entry
 	// shared counts the consecutive entries that have the fields in names.
 	shared int
 }
@@ -133,7 +133,7 @@ func (d *decoder) stream(kind byte) {
 	for n := d.length(); n > 0 && d.err == nil; n-- {
 		key := d.text()
 		if len(key) != idBytes {
-			d.fail("a node of a stream has a key of %d bytes", len(key))
+			d.fail("stream node has an invalid key of %d bytes", len(key))
 			return
 		}
 		base := idOf(key)
@@ -168,20 +168,20 @@ func (r *streamReader) uniqueName(what string, seen map[string]bool) string {
 	}
 	name := string(text)
 	if seen[name] {
-		r.fail("a stream has the %s %.100q twice", what, name)
+		r.fail("duplicate stream %s %.100q", what, name)
 	}
 	seen[name] = true
 	return name
 }
 
-// part adds a part other than an entry.
+// part adds a part of the stream other than an entry.
 func (r *streamReader) part(name, val []byte) {
 	if r.charge(len(name)+len(val), partOverhead) {
 		r.element(name, val)
 	}
 }
 
-// items reads the elements of a node.
+// items reads the listpack elements of a node.
 type items struct{ *sequence }
 
 func (s items) number() int64 {
@@ -205,7 +205,7 @@ func (r *streamReader) node(base stream.ID, from *sequence) {
 		flags := s.number()
 		id := stream.ID{Ms: base.Ms + uint64(s.number()), Seq: base.Seq + uint64(s.number())}
 		fields, stored := r.entry(s, flags&entrySameFields != 0)
-		s.number() // the number of elements of the entry, for reading backwards
+		s.number() // the entry's element count, used only for reading backward
 		if flags&entryDeleted != 0 {
 			deleted--
 			r.shared = 0
@@ -216,7 +216,7 @@ func (r *streamReader) node(base stream.ID, from *sequence) {
 			break
 		}
 		if id.Compare(r.last) <= 0 {
-			r.fail("the entries of a stream are not in order")
+			r.fail("stream entries are out of order")
 			return
 		}
 		if r.n == 0 {
@@ -228,11 +228,11 @@ func (r *streamReader) node(base stream.ID, from *sequence) {
 		r.element(r.build.Entry(id, r.texts))
 	}
 	if s.bad || live != 0 || deleted != 0 {
-		r.fail("a node of a stream is damaged")
+		r.fail("corrupt stream node")
 	}
 }
 
-// fieldCount reads a number of fields. The node must be able to hold them, and so must the budget.
+// fieldCount reads a field count and checks that it fits both the rest of the node and the budget.
 func (s items) fieldCount(r *streamReader) int {
 	n := s.number()
 	if s.bad = s.bad || n < 0 || n > int64(len(s.rest)) || !r.canAfford(int(n)*fieldOverhead); s.bad {
@@ -277,17 +277,17 @@ func (r *streamReader) state(kind byte) (state stream.State) {
 	entries := r.length()
 	state.Entries, state.Last, state.Added = r.n, r.id(), int64(r.n)
 	if kind != typeStream {
-		r.id() // the first
+		r.id() // the first entry's ID
 		state.Deleted, state.Added = r.id(), int64(r.length())
 	}
 	if entries != uint64(r.n) || state.Added < int64(r.n) || r.n > 0 && state.Last.Compare(r.last) < 0 {
-		r.fail("a stream has other entries than it says")
+		r.fail("stream metadata does not match its entries")
 	}
 	r.part(r.build.State(&state))
 	return state
 }
 
-// delivery is how a pending entry was delivered.
+// delivery holds the last delivery time and the delivery count of a pending entry.
 type delivery struct{ time, count int64 }
 
 func (r *streamReader) rawID() stream.ID {
@@ -297,7 +297,8 @@ func (r *streamReader) rawID() stream.ID {
 	return idOf(b[:])
 }
 
-// estimate returns how many entries a group has read whose last was this, as far as that can be told; -1: it cannot.
+// estimateEntriesRead returns the number of entries that a group has read, given its last delivered ID, or -1 if that
+// cannot be determined.
 func (r *streamReader) estimateEntriesRead(last stream.ID, state *stream.State) int64 {
 	switch {
 	case last == state.Last:
@@ -321,7 +322,7 @@ func (r *streamReader) group(kind byte, state *stream.State, name string) {
 	for n := r.length(); n > 0 && r.err == nil; n-- {
 		id := r.rawID()
 		if _, duplicate := pending[id]; duplicate {
-			r.fail("an entry is pending twice")
+			r.fail("duplicate pending entry in a consumer group")
 		}
 		pending[id] = delivery{int64(r.uint64()), int64(min(r.length(), math.MaxInt64))}
 		r.canAfford(len(pending) * partOverhead)
@@ -331,14 +332,14 @@ func (r *streamReader) group(kind byte, state *stream.State, name string) {
 		name := r.uniqueName("consumer", consumers)
 		seen := int64(r.uint64())
 		if kind >= typeStream3 {
-			r.uint64() // when it was last active
+			r.uint64() // the consumer's last active time
 		}
 		r.part(r.build.Consumer(name, seen))
 		for n := r.length(); n > 0 && r.err == nil; n-- {
 			id := r.rawID()
 			d, exists := pending[id]
 			if !exists {
-				r.fail("a consumer has an entry that is not pending, or another's")
+				r.fail("consumer has an entry that is not pending or belongs to another consumer")
 				return
 			}
 			delete(pending, id)
@@ -349,6 +350,6 @@ func (r *streamReader) group(kind byte, state *stream.State, name string) {
 		r.fail("a stream with entries that XNACK has released, which %w", ErrUnsupported)
 	}
 	if len(pending) > 0 {
-		r.fail("an entry is pending for no consumer")
+		r.fail("pending entry belongs to no consumer")
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// Streams of Redis 5 and of 7.2 and later: the first have no counters, the others tell when consumers were active.
+// TestStreamFormatVersions loads streams in the format of Redis 5, which lacks the counters, and in that of Redis 7.2
+// and later, which adds each consumer's active time.
 func TestStreamFormatVersions(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.Do("XADD key 1-1 a 1 b 2")
@@ -18,7 +19,7 @@ func TestStreamFormatVersions(t *testing.T) {
 	h.Do("~xreadgroup key > 1 group alice")
 	value, remaining := new(rdb.Encoder).Value(nil, h.Engine.KS, h.Record("key"))
 	value, _ = new(rdb.Encoder).More(value, remaining, 1<<20)
-	const counters = "\x02\x01\x02\x01\x01\x00\x00\x02" // entries, last, first, deleted, added
+	const counters = "\x02\x01\x02\x01\x01\x00\x00\x02" // length, last ID, first ID, max deleted ID, entries added
 	seen := string(value[strings.Index(string(value), "alice")+5:][:8])
 	older := strings.Replace(string(value), counters, counters[:3], 1)
 	older = strings.Replace(older, "\x05group\x01\x01\x01", "\x05group\x01\x01", 1)

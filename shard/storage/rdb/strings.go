@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// appendLength appends a length as RDB files have them.
+// appendLength appends n in RDB length encoding.
 func appendLength(dst []byte, n uint64) []byte {
 	switch {
 	case n < 1<<6:
@@ -21,17 +21,18 @@ func appendLength(dst []byte, n uint64) []byte {
 }
 
 const (
-	// maxShortInt is the length of the longest text that may be written as an integer.
+	// maxShortInt is the length of the longest string that may be encoded as an integer.
 	maxShortInt = 11
-	// leastCompressed is from which length on texts are compressed, and spared how much shorter they
-	// must get, both as in Redis.
+	// minCompressed is the length of the shortest string that is compressed, and minSavings is the number of bytes that
+	// compression must save. Both match Redis.
 	minCompressed = 21
 	minSavings    = 4
-	// mostCompressed is up to which length they are: more would take long at once.
+	// maxCompressed is the length of the longest string that is compressed, because compressing more at once would take
+	// too long.
 	maxCompressed = 1 << 20
 )
 
-// text appends a text, as an integer or compressed where that is shorter.
+// text appends a string, encoded as an integer or compressed if that is shorter.
 func (e *Encoder) text(dst, b []byte) []byte {
 	if len(b) <= maxShortInt {
 		if n, ok := num.ParseInt(b); ok {
@@ -48,7 +49,7 @@ func (e *Encoder) text(dst, b []byte) []byte {
 	return append(appendLength(dst, uint64(len(b))), b...)
 }
 
-// integer appends the text of an integer.
+// integer appends an integer as an RDB string.
 func (e *Encoder) integer(dst []byte, n int64) []byte {
 	switch {
 	case math.MinInt8 <= n && n <= math.MaxInt8:

@@ -16,40 +16,40 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// firstLook is with how many elements a collection is first searched for one that is there twice.
+// firstDuplicateCheck is the number of elements at which a collection is first checked for duplicates.
 const firstDuplicateCheck = 1 << 16
 
-// batch is about how many bytes of operations are given away at once.
+// batchBytes is the approximate size of one batch of operations.
 const batchBytes = 64 << 10
 
 var (
-	errDuplicate = errors.New("an element is there twice")
+	errDuplicate = errors.New("duplicate element in a collection")
 	errNaN       = errors.New("a score is not a number")
 )
 
-// output makes a key's value of elements, as operations for an Import. A collection is small as long as the
-// limits allow it.
+// valueBuilder turns decoded elements into operations for a keyspace.Import. It uses the compact encoding for a
+// collection as long as the configured limits allow.
 type valueBuilder struct {
 	keyspace.Entry
 	cfg *engine.Config
 	ops []byte
-	// full is called when ops has batch bytes, within a large value.
+	// flush is called in the middle of a large value when ops has reached batchBytes.
 	flush func()
-	// strict finds elements that are there twice also in large values. Else the Import does.
+	// strict enables duplicate detection for large values too. Otherwise that is left to the keyspace.Import.
 	strict bool
 
 	kind      keyspace.Kind
 	large     bool
-	n         int           // elements
-	names     []uint64      // hashes of their names
-	nextCheck int           // with how many of them twice is asked
+	n         int           // number of elements
+	names     []uint64      // hashes of the element names
+	nextCheck int           // len(names) at which to check for duplicates next
 	pack      listpack.Pack // a small hash or list
 	ints      intset.Set
 	zset      zset.Packer
 	score     [zset.ScoreBytes]byte
 }
 
-// str makes val the value.
+// str emits a string value.
 func (o *valueBuilder) str(val []byte) {
 	if n, ok := num.ParseInt(val); ok {
 		o.ops = o.AppendInt(o.ops, n)
@@ -69,7 +69,7 @@ func (o *valueBuilder) str(val []byte) {
 	}
 }
 
-// begin begins a collection.
+// begin starts a collection.
 func (o *valueBuilder) begin(kind keyspace.Kind) {
 	o.kind, o.large, o.n, o.names, o.nextCheck = kind, false, 0, o.names[:0], firstDuplicateCheck
 	switch kind {
@@ -82,7 +82,7 @@ func (o *valueBuilder) begin(kind keyspace.Kind) {
 	}
 }
 
-// add adds an element. val is a field's value or, as a double, a member's score.
+// add adds an element. val is a hash field's value, or a member's score as a binary double.
 func (o *valueBuilder) add(name, val []byte) error {
 	o.n++
 	if o.kind != keyspace.List && (o.strict || !o.large) {
@@ -103,7 +103,8 @@ func (o *valueBuilder) add(name, val []byte) error {
 	return nil
 }
 
-// addSmall adds an element to a small collection; false: it would not be small.
+// addSmall adds an element to a compactly encoded collection. It returns false if the element would exceed the limits
+// of that encoding.
 func (o *valueBuilder) addSmall(name, val []byte) bool {
 	switch o.kind {
 	case keyspace.Hash:
@@ -128,7 +129,7 @@ func (o *valueBuilder) addSmall(name, val []byte) bool {
 	return true
 }
 
-// enlarge makes the small collection a large one.
+// convertToLarge switches the collection from the compact to the large encoding.
 func (o *valueBuilder) convertToLarge() {
 	o.large = true
 	o.ops = o.AppendLarge(o.ops, o.kind, o.cfg.ListMaxSize)
@@ -165,8 +166,8 @@ func (o *valueBuilder) element(name, val []byte) {
 	}
 }
 
-// twice tells whether an element is there twice. It is asked now and then, so that what repeats itself without end
-// takes little memory.
+// hasDuplicate reports whether any element occurs twice. It is called periodically, so that input which repeats
+// elements endlessly is rejected before it uses much memory.
 func (o *valueBuilder) hasDuplicate() bool {
 	slices.Sort(o.names)
 	o.nextCheck = max(firstDuplicateCheck, 4*len(o.names))
@@ -178,7 +179,7 @@ func (o *valueBuilder) hasDuplicate() bool {
 	return false
 }
 
-// end ends a collection, which must have elements.
+// end finishes a collection, which must not be empty.
 func (o *valueBuilder) end() error {
 	if (o.strict || !o.large) && o.hasDuplicate() {
 		return errDuplicate
@@ -197,7 +198,7 @@ func (o *valueBuilder) end() error {
 	return nil
 }
 
-// doubleOf reads a score that is written as text.
+// parseScore converts a score from text to a binary double.
 func (o *valueBuilder) parseScore(text []byte) ([]byte, error) {
 	score, ok := num.ParseFloat(text)
 	if !ok {

@@ -10,11 +10,11 @@ import (
 type decoder struct {
 	source
 	valueBuilder
-	name   []byte // of an element
-	valkey bool   // the input has a version of Valkey, which numbers its newer types differently
+	name   []byte // name of the current element
+	valkey bool   // the input is from Valkey, which numbers its newer types differently
 }
 
-// kinds are the types that have elements, and how small collections are written in them.
+// kinds maps each RDB collection type to its keyspace kind and, where it has one, its compact encoding.
 var kinds = map[byte]struct {
 	kind keyspace.Kind
 	form byte
@@ -28,7 +28,7 @@ var kinds = map[byte]struct {
 	typeSetIntset: {kind: keyspace.Set}, typeSetListpack: {keyspace.Set, formListpack},
 }
 
-// value reads a value of the given type. empty tells that it is a collection without elements.
+// value reads a value of the given type. empty reports whether it is a collection with no elements.
 func (d *decoder) value(kind byte) (empty bool) {
 	if kind == typeString {
 		if text := d.text(); d.charge(len(text), len(text)) {
@@ -69,14 +69,14 @@ func (d *decoder) value(kind byte) (empty bool) {
 	return false
 }
 
-// check fails because of what the output says.
+// check fails the read if err is not nil.
 func (d *decoder) check(err error) {
 	if err != nil {
 		d.fail("%w", err)
 	}
 }
 
-// refuse names a type of value that cannot be read.
+// failUnsupported fails the read with an error that names the unsupported value type.
 func (d *decoder) failUnsupported(kind byte) {
 	switch {
 	case kind == typeOldModule || kind == typeModule:
@@ -84,7 +84,7 @@ func (d *decoder) failUnsupported(kind byte) {
 	case !d.valkey && kind == typeArray:
 		d.fail("an array, which %w", ErrUnsupported)
 	default:
-		d.fail("a value of the unknown type %d", kind)
+		d.fail("unknown value type %d", kind)
 	}
 }
 
@@ -117,8 +117,8 @@ func (d *decoder) elements(kind byte) {
 	}
 }
 
-// hashWithExpiry reads a hash in an encoding that stores an expiry with each field. Redis keeps such an encoding after
-// the last expiry has been removed, so the hash is refused only if a field really has one.
+// hashWithExpiry reads a hash in an encoding that stores an expiry with each field. Redis keeps this encoding after the
+// last expiry is removed, so the hash is rejected only if a field actually has one.
 func (d *decoder) hashWithExpiry(kind byte) {
 	add := func(value []byte, expires bool) {
 		if expires {
@@ -151,18 +151,18 @@ func (d *decoder) hashWithExpiry(kind byte) {
 		}
 	}
 	if !s.complete() {
-		d.fail("a small %v is damaged", d.kind)
+		d.fail("corrupt compact encoding of a %v", d.kind)
 	}
 }
 
-// Lengths of old scores that are no numbers.
+// Length bytes that stand for non-finite scores in the old text format.
 const (
 	oldNaN         = 253
 	oldInfinity    = 254
 	oldNegInfinity = 255
 )
 
-// oldScore reads a score that is written as text.
+// oldScore reads a score in the old text format.
 func (d *decoder) oldScore() []byte {
 	text := []byte("nan")
 	switch n := d.byte(); n {
@@ -179,7 +179,7 @@ func (d *decoder) oldScore() []byte {
 	return val
 }
 
-// nodes reads a list that is written in nodes.
+// nodes reads a list that is stored as a sequence of nodes.
 func (d *decoder) nodes(kind, form byte) {
 	for n := d.length(); n > 0 && d.err == nil; n-- {
 		container := uint64(nodePacked)
@@ -193,12 +193,12 @@ func (d *decoder) nodes(kind, form byte) {
 		case container == nodePlain && len(text) > 0:
 			d.addElement(text, nil)
 		default:
-			d.fail("a list has a node of %d bytes and the kind %d", len(text), container)
+			d.fail("invalid list node of %d bytes with container type %d", len(text), container)
 		}
 	}
 }
 
-// sequence adds the elements of a small collection.
+// sequence adds the elements of a compactly encoded collection.
 func (d *decoder) sequence(s *sequence) {
 	for name, ok := s.next(); ok && d.err == nil; name, ok = s.next() {
 		var val []byte
@@ -218,18 +218,18 @@ func (d *decoder) sequence(s *sequence) {
 		d.addElement(name, val)
 	}
 	if d.err == nil && !s.complete() {
-		d.fail("a small %v is damaged", d.kind)
+		d.fail("corrupt compact encoding of a %v", d.kind)
 	}
 }
 
-// integers reads a set of integers.
+// integers reads an intset.
 func (d *decoder) integers() {
 	text := d.text()
 	if d.err != nil {
 		return
 	}
 	if !intset.Valid(text) {
-		d.fail("a set of integers is damaged")
+		d.fail("corrupt intset")
 		return
 	}
 	var digits [num.MaxIntLen]byte

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/enginetest"
 )
 
-// TestOldAndNewFiles reads what testdata/make.sh has made with other versions.
+// TestFilesFromOtherRedisVersions loads the files that testdata/make.sh generated with other Redis versions.
 func TestFilesFromOtherRedisVersions(t *testing.T) {
 	h := enginetest.New(t, shard.Commands())
 	h.DoArgs("SET", "text", "some text")

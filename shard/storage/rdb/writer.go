@@ -6,7 +6,7 @@ import (
 	"io"
 )
 
-// Writer writes an RDB file. What is written goes out at once, in the pieces in which it comes.
+// Writer writes an RDB file. It does not buffer, so each call writes directly to the underlying writer.
 type Writer struct {
 	out io.Writer
 	crc uint64
@@ -15,7 +15,7 @@ type Writer struct {
 	e   Encoder
 }
 
-// NewWriter begins a file.
+// NewWriter writes the file header to out and returns a Writer for the rest.
 func NewWriter(out io.Writer) *Writer {
 	w := &Writer{out: out}
 	w.write(fmt.Appendf(nil, "REDIS%04d", Version))
@@ -31,30 +31,29 @@ func (w *Writer) write(b []byte) {
 	}
 }
 
-// Aux writes a property of the file, as redis-ver, redis-bits, ctime and used-mem. Readers pass over those
-// that they do not know.
+// Aux writes an auxiliary field, such as redis-ver, redis-bits, ctime or used-mem. Readers skip fields that they do not
+// know.
 func (w *Writer) Aux(name, value string) {
 	w.write(w.e.text(w.e.text([]byte{opAux}, []byte(name)), []byte(value)))
 }
 
-// Database begins the keys of a database. keys and volatile are about how many it has, and how many of them
-// expire.
+// Database starts the keys of database db. keys and volatile are size hints: the number of keys, and the number of
+// those with an expiry.
 func (w *Writer) Database(db, keys, volatile int) {
 	b := append(appendLength([]byte{opDatabase}, uint64(db)), opResize)
 	w.write(appendLength(appendLength(b, uint64(keys)), uint64(volatile)))
 }
 
-// Write adds what an Encoder has written of the present database's keys. Only whole keys may follow each
-// other.
+// Write writes Encoder output for keys of the current database. The chunks of different keys must not be interleaved.
 func (w *Writer) Write(keys []byte) (int, error) {
 	w.write(keys)
 	return len(keys), w.err
 }
 
-// Bytes returns how many bytes were written.
+// Bytes returns the number of bytes written so far.
 func (w *Writer) Bytes() int64 { return w.n }
 
-// Close ends the file, and returns the first error of out. It does not close out.
+// Close writes the end of the file and returns the first write error, if any. It does not close the underlying writer.
 func (w *Writer) Close() error {
 	w.write([]byte{opEnd})
 	w.write(binary.LittleEndian.AppendUint64(nil, w.crc))

@@ -11,8 +11,8 @@ var bitcountSpec = command.Spec{
 	Number:     4,
 	Group:      command.GroupBitmap,
 	Since:      "2.6.0",
-	Summary:    "How many bits of a string, or of a part of it, are 1",
-	Complexity: "O(N), N the bytes looked at",
+	Summary:    "Counts the set bits in a string or in a range of it",
+	Complexity: "O(N), where N is the number of bytes examined",
 	Arity:      -2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatBitmap,
@@ -67,7 +67,7 @@ func countRange(c *engine.Ctx, val []byte) {
 	if !ok {
 		return
 	}
-	if start < 0 && end < 0 && start > end { // before the unit is looked at
+	if start < 0 && end < 0 && start > end { // checked before the unit is parsed
 		c.Out.Int(0)
 		return
 	}
@@ -79,10 +79,10 @@ func countRange(c *engine.Ctx, val []byte) {
 	c.Out.Int(countBits(val, from, to))
 }
 
-// bytesAsRead is how many bytes are looked at in the time in which an element of a collection is read.
+// bytesPerElementCost is the number of bytes that can be scanned in the time it takes to read one collection element.
 const bytesPerElementCost = 256
 
-// bitsPerUnit reads BIT or BYTE, which counts if it is not there, at argument i.
+// bitsPerUnit parses argument i as BIT or BYTE. The default is BYTE.
 func bitsPerUnit(c *engine.Ctx, i int) (unit int64, ok bool) {
 	switch {
 	case i >= len(c.Args) || c.ArgIs(i, "BYTE"):
@@ -94,8 +94,8 @@ func bitsPerUnit(c *engine.Ctx, i int) (unit int64, ok bool) {
 	return 0, false
 }
 
-// bitRange turns a range of units with both ends in it, negative ones counted
-// from the end, into bits [from, to) of a string of n bytes.
+// bitRange converts an inclusive range of units into the bit range [from, to) of a string of n bytes. Negative indexes
+// count from the end.
 func bitRange(start, end, unit int64, n int) (from, to int64) {
 	total := int64(n) * 8 / unit
 	if start < 0 {

@@ -14,13 +14,13 @@ var bitfieldSpec = command.Spec{
 	Number:     5,
 	Group:      command.GroupBitmap,
 	Since:      "3.2.0",
-	Summary:    "Runs a list of reads, writes and increments on integers of any width inside a string",
-	Complexity: "O(1) for each operation",
+	Summary:    "Reads, writes and increments integer fields of a given width and offset within a string",
+	Complexity: "O(1) per operation",
 	Arity:      -2,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatBitmap,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Update | command.VariableFlags, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "Reads and writes, as its operations say"},
+		{Access: command.RW | command.Access | command.Update | command.VariableFlags, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "Read or written, depending on the operations"},
 	},
 	Route: command.RouteSingle,
 	Args: []command.Arg{
@@ -58,8 +58,8 @@ var bitfieldRoSpec = command.Spec{
 	Number:     6,
 	Group:      command.GroupBitmap,
 	Since:      "6.0.0",
-	Summary:    "The reading half of BITFIELD",
-	Complexity: "O(1) for each operation",
+	Summary:    "Read-only variant of BITFIELD",
+	Complexity: "O(1) per operation",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Fast,
 	ACL:        command.CatBitmap,
@@ -82,7 +82,7 @@ const (
 	fieldIncrBy
 )
 
-// overflowMode is what happens to a number that does not fit its field.
+// overflowMode selects what happens when a value does not fit its field.
 type overflowMode byte
 
 const (
@@ -96,12 +96,12 @@ type fieldOp struct {
 	verb     fieldVerb
 	overflow overflowMode
 	signed   bool
-	width    uint // bits
+	width    uint // in bits
 	at       int64
 	operand  int64
 }
 
-// usualOps is how many operations are kept without allocating.
+// inlineOps is the number of operations that can be parsed without allocating.
 const inlineOps = 8
 
 func bitfield(c *engine.Ctx) { runFields(c, false) }
@@ -145,8 +145,8 @@ func runFields(c *engine.Ctx, readOnly bool) {
 	}
 }
 
-// run carries out one operation, replies, and tells whether it wrote something
-// new; in a string that was just made longer that is anything.
+// run executes one operation, writes its reply and reports whether it changed the string. If the string just grew,
+// every write counts as a change.
 func (op *fieldOp) run(c *engine.Ctx, grew bool) (changed bool) {
 	var scratch [20]byte
 	old := op.read(text(c, c.Find(), &scratch))
@@ -184,7 +184,7 @@ func (op *fieldOp) read(s []byte) int64 {
 	return int64(v)
 }
 
-// add returns value+delta as the field holds it, and whether it fits as it is.
+// add returns value+delta, wrapped or saturated to the field's range, and reports whether the exact sum fits.
 func (op *fieldOp) add(value, delta int64) (sum int64, fits bool) {
 	if op.signed {
 		return op.addSigned(value, delta)
@@ -205,8 +205,8 @@ func (op *fieldOp) addUnsigned(value uint64, delta int64) (sum int64, fits bool)
 	return int64((value + uint64(delta)) & limit), !over && !under
 }
 
-// addSigned compares as Redis does, wrapping in the room left included: so a
-// number far below a field's least one saturates to its greatest.
+// addSigned detects overflow with the same comparisons as Redis, including their wraparound. As a result, a value far
+// below the field's minimum saturates to its maximum.
 func (op *fieldOp) addSigned(value, delta int64) (sum int64, fits bool) {
 	limit := int64(math.MaxInt64) >> (64 - op.width)
 	lowest := -limit - 1
@@ -268,7 +268,7 @@ func parseOverflow(c *engine.Ctx, i int) (mode overflowMode, ok bool) {
 	return 0, false
 }
 
-// parse reads type, offset and operand of the verb at argument i.
+// parse parses the type, offset and operand of the operation at argument i.
 func (op *fieldOp) parse(c *engine.Ctx, i int) (ok bool) {
 	if !op.parseType(c.Args[i+1]) {
 		c.Out.Error(errFieldType)
@@ -283,7 +283,7 @@ func (op *fieldOp) parse(c *engine.Ctx, i int) (ok bool) {
 	return ok
 }
 
-// parseType reads i1 to i64 or u1 to u63.
+// parseType parses a field type: i1 to i64, or u1 to u63.
 func (op *fieldOp) parseType(arg []byte) bool {
 	if len(arg) == 0 || arg[0] != 'i' && arg[0] != 'u' {
 		return false

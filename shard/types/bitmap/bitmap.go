@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/str"
 )
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{
 	{Spec: &bitcountSpec, Run: bitcount},
 	{Spec: &bitfieldSpec, Run: bitfield},
@@ -19,7 +19,7 @@ var Commands = []engine.Command{
 	{Spec: &setbitSpec, Run: setbit},
 }
 
-// The error texts of these commands alone.
+// Error replies specific to the bitmap commands.
 const (
 	errBitOffset reply.Error = "ERR bit offset is not an integer or out of range"
 	errBitValue  reply.Error = "ERR bit is not an integer or out of range"
@@ -29,15 +29,15 @@ const (
 	errOnlyGet   reply.Error = "ERR BITFIELD_RO only supports the GET subcommand"
 )
 
-// offset reads a bit offset, "#n" as n times width where width is not 0, or
-// writes the error.
+// offset parses a bit offset. If width is not 0, it also accepts "#n", which means n*width. On failure it writes the
+// error reply.
 func offset(c *engine.Ctx, arg []byte, width int64) (at int64, ok bool) {
 	times := int64(1)
 	if width > 0 && len(arg) > 0 && arg[0] == '#' {
 		arg, times = arg[1:], width
 	}
 	n, ok := num.ParseInt(arg)
-	// n beyond the limit is refused before it is multiplied, which might overflow.
+	// n is checked against the limit first, because the multiplication could overflow.
 	if !ok || n < 0 || n>>3 >= c.Cfg.MaxBulkLen || n*times>>3 >= c.Cfg.MaxBulkLen {
 		c.Out.Error(errBitOffset)
 		return 0, false
@@ -45,9 +45,9 @@ func offset(c *engine.Ctx, arg []byte, width int64) (at int64, ok bool) {
 	return n * times, true
 }
 
-// stretch returns the string of the key, made to hold bit number last, and
-// whether it had to be made or made longer. ok is false, and the error written,
-// if the key holds another type or there is no memory for it.
+// growToBit creates or extends the key's string so that it contains bit number last. It returns the string and whether
+// it was created or extended. If the key holds another type or there is not enough memory, it writes the error and ok
+// is false.
 func growToBit(c *engine.Ctx, last int64) (val []byte, grew, ok bool) {
 	r, ok := c.FindString()
 	if !ok {
@@ -67,13 +67,12 @@ func growToBit(c *engine.Ctx, last int64) (val []byte, grew, ok bool) {
 	return str.Edit(c, r, n, n), n > oldLen, true
 }
 
-// edit returns the string of the key, which holds bits [at, at+n), for changes
-// of those.
+// edit returns the key's string for modifying bits [at, at+n), which must already exist.
 func edit(c *engine.Ctx, at int64, n uint) []byte {
 	return str.Edit(c, c.Find(), int(at>>3), int((at+int64(n)-1)>>3)+1)
 }
 
-// text returns the string in record r, nothing if r is 0.
+// text returns the string in record r, or nil if r is 0.
 func text(c *engine.Ctx, r data.Ref, scratch *[20]byte) []byte {
 	if r == 0 {
 		return nil

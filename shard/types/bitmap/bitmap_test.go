@@ -72,7 +72,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// TestBitsModel compares counting, searching and fields with an array of bits.
+// TestBitsModel compares BITCOUNT, BITPOS and BITFIELD GET with a bit-by-bit model.
 func TestBitsModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := newHarness(t)
@@ -114,7 +114,7 @@ func TestBitsModel(t *testing.T) {
 	})
 }
 
-// TestFieldWrites writes fields and reads them and their neighbours back.
+// TestFieldWrites verifies that a written field reads back correctly and that the adjacent bits are unchanged.
 func TestFieldWrites(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := newHarness(t)

@@ -11,8 +11,8 @@ var bitposSpec = command.Spec{
 	Number:     8,
 	Group:      command.GroupBitmap,
 	Since:      "2.8.7",
-	Summary:    "Where the first 0 or 1 bit of a string stands",
-	Complexity: "O(N), N the bytes looked at",
+	Summary:    "Returns the position of the first 0 or 1 bit in a string",
+	Complexity: "O(N), where N is the number of bytes examined",
 	Arity:      -3,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatBitmap,
@@ -50,7 +50,7 @@ func bitpos(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	if r == 0 { // all zeros
+	if r == 0 { // a missing key is all zeros
 		c.Out.Int(-bit)
 		return
 	}
@@ -61,14 +61,14 @@ func bitpos(c *engine.Ctx) {
 		return
 	}
 	pos := findBit(val, from, to, bit == 1)
-	// Without an end, the zeros that follow every string count.
+	// Without an explicit end, the string is treated as if it were followed by zeros.
 	if pos < 0 && bit == 0 && len(c.Args) < 5 && from < to {
 		pos = int64(len(val)) * 8
 	}
 	c.Out.Int(pos)
 }
 
-// posRange reads [start [end [BIT|BYTE]]] as bits [from, to) of a string of n bytes.
+// posRange parses [start [end [BIT|BYTE]]] into the bit range [from, to) of a string of n bytes.
 func posRange(c *engine.Ctx, n int) (from, to int64, ok bool) {
 	switch {
 	case len(c.Args) == 3:

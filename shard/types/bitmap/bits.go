@@ -6,7 +6,7 @@ import (
 	"math/bits"
 )
 
-// countBits counts the ones of s in the bits [from, to).
+// countBits counts the set bits of s in the bit range [from, to).
 func countBits(s []byte, from, to int64) int64 {
 	if from >= to {
 		return 0
@@ -20,7 +20,7 @@ func countBits(s []byte, from, to int64) int64 {
 	return int64(n) + popcount(s[first+1:last])
 }
 
-// popcount counts the ones of s, four words a turn.
+// popcount counts the set bits of s, four words per iteration.
 func popcount(s []byte) (n int64) {
 	for ; len(s) >= 32; s = s[32:] {
 		n += int64(bits.OnesCount64(binary.LittleEndian.Uint64(s)) +
@@ -37,13 +37,13 @@ func popcount(s []byte) (n int64) {
 	return n
 }
 
-// findBit returns the first position in [from, to) of a one, or of a zero, -1
+// findBit returns the position of the first 1 bit in [from, to), or of the first 0 bit if one is false. It returns -1
 // if there is none.
 func findBit(s []byte, from, to int64, one bool) int64 {
 	if from >= to {
 		return -1
 	}
-	flip := byte(0) // what turns the sought bit into a one
+	flip := byte(0) // XOR mask that turns the wanted bit into a 1
 	if !one {
 		flip = 0xFF
 	}
@@ -78,8 +78,8 @@ func firstDifferent(s []byte, b byte) int64 {
 	return -1
 }
 
-// readBits reads n ≤ 64 bits from bit at on as an unsigned number, the highest
-// first. Bits past the end of s are zero.
+// readBits returns the n ≤ 64 bits starting at bit offset at as an unsigned integer, most significant bit first. Bits
+// past the end of s are zero.
 func readBits(s []byte, at int64, n uint) uint64 {
 	var window [9]byte
 	if i := at >> 3; i < int64(len(s)) {
@@ -90,7 +90,7 @@ func readBits(s []byte, at int64, n uint) uint64 {
 	return word >> (64 - n)
 }
 
-// writeBits writes the low n ≤ 64 bits of v at bit at of s, which is long enough.
+// writeBits writes the low n ≤ 64 bits of v to s at bit offset at. s must be long enough.
 func writeBits(s []byte, at int64, n uint, v uint64) {
 	for n > 0 {
 		i, within := at>>3, uint(at&7)

@@ -1,4 +1,4 @@
-// Package bitmap holds the commands that take a string as an array of bits,
-// the highest bit of a byte first. Bits past the end of a string, or of an absent
-// key, are zero. BITOP, which has several keys, is a program of the coordinator.
+// Package bitmap implements the commands that treat a string as an array of bits, with the most significant bit of each
+// byte first. Bits past the end of a string, and all bits of a missing key, are zero. BITOP takes several keys and is
+// implemented in package programs.
 package bitmap

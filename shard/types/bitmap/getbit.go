@@ -10,7 +10,7 @@ var getbitSpec = command.Spec{
 	Number:     94,
 	Group:      command.GroupBitmap,
 	Since:      "2.2.0",
-	Summary:    "One bit of a string",
+	Summary:    "Returns the bit at an offset in a string",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Fast,

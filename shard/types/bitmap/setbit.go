@@ -10,7 +10,7 @@ var setbitSpec = command.Spec{
 	Number:     191,
 	Group:      command.GroupBitmap,
 	Since:      "2.2.0",
-	Summary:    "Changes one bit of a string and answers what it was",
+	Summary:    "Sets the bit at an offset in a string and returns its previous value",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.Write | command.DenyOOM,

@@ -1,8 +1,6 @@
-// Package generic holds the commands that do not care which type a value has,
-// and the steps on one key or one whole shard that the coordinator's programs for
-// such commands (DEL, RENAME, SCAN, FLUSHALL, ...) are made of. The steps' names
-// begin with "~"; no client can name them.
+// Package generic implements the commands that work on values of any type. It also provides the single-key and
+// whole-shard steps from which package programs builds commands such as DEL, RENAME, SCAN and FLUSHALL. Step names
+// start with "~" and cannot be invoked by clients.
 //
-// A value goes to another shard, or is copied, as its image: see
-// keyspace.AppendImage.
+// A value is copied, or sent to another shard, in a serialized form called its image. See keyspace.AppendImage.
 package generic

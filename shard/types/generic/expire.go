@@ -14,7 +14,7 @@ var expireSpec = command.Spec{
 	Number:     84,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "Lets a key live for so many seconds",
+	Summary:    "Sets a key's time to live in seconds",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Write | command.Fast,
@@ -41,7 +41,7 @@ var pexpireSpec = command.Spec{
 	Number:     150,
 	Group:      command.GroupGeneric,
 	Since:      "2.6.0",
-	Summary:    "Lets a key live for so many milliseconds",
+	Summary:    "Sets a key's time to live in milliseconds",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Write | command.Fast,
@@ -68,7 +68,7 @@ var expireatSpec = command.Spec{
 	Number:     85,
 	Group:      command.GroupGeneric,
 	Since:      "1.2.0",
-	Summary:    "Lets a key live until a Unix time in seconds",
+	Summary:    "Makes a key expire at a Unix time in seconds",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Write | command.Fast,
@@ -95,7 +95,7 @@ var pexpireatSpec = command.Spec{
 	Number:     151,
 	Group:      command.GroupGeneric,
 	Since:      "2.6.0",
-	Summary:    "Lets a key live until a Unix time in milliseconds",
+	Summary:    "Makes a key expire at a Unix time in milliseconds",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Write | command.Fast,
@@ -117,13 +117,13 @@ var pexpireatSpec = command.Spec{
 	},
 }
 
-// The error texts of these commands alone.
+// Error replies specific to the EXPIRE commands.
 const (
 	errExpireNX   reply.Error = "ERR NX and XX, GT or LT options at the same time are not compatible"
 	errExpireGTLT reply.Error = "ERR GT and LT options at the same time are not compatible"
 )
 
-// unsupported repeats the option without what would end the reply early.
+// unsupported returns the error for an unknown option. It replaces CR and LF, which would terminate the reply early.
 func unsupported(option []byte) reply.Error {
 	text := bytes.ReplaceAll(bytes.ReplaceAll(option, []byte{'\r'}, []byte{' '}), []byte{'\n'}, []byte{' '})
 	return reply.Error("ERR Unsupported option " + string(text))
@@ -134,11 +134,11 @@ func pexpire(c *engine.Ctx)   { setExpiry(c, c.Now(), 1) }
 func expireat(c *engine.Ctx)  { setExpiry(c, 0, 1000) }
 func pexpireat(c *engine.Ctx) { setExpiry(c, 0, 1) }
 
-// expireConditions are the options after the time.
+// expireConditions holds the options that follow the time argument.
 type expireConditions struct{ nx, xx, gt, lt bool }
 
-// setExpiry makes the key expire at base plus argument 2 times unit, in
-// milliseconds, or deletes it where that is past.
+// setExpiry sets the key's expiry to base + argument 2 × unit, in Unix milliseconds. It deletes the key if that time
+// has passed.
 func setExpiry(c *engine.Ctx, base, unit int64) {
 	conditions, ok := parseConditions(c)
 	if !ok {
@@ -195,8 +195,8 @@ func parseConditions(c *engine.Ctx) (o expireConditions, ok bool) {
 	return o, true
 }
 
-// hold tells whether a key that expires at present, 0 for never, may get the
-// expiry when. Never is later than any time.
+// allow reports whether the conditions allow changing a key's expiry from current to when. A current value of 0 means
+// no expiry, which counts as later than any time.
 func (o *expireConditions) allow(current, when int64) bool {
 	switch {
 	case o.nx && current != 0, o.xx && current == 0:

@@ -6,8 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Commands returns the commands of this package. Values of compound types are
-// made by makers.
+// Commands returns the commands that this package implements. makers constructs the values of collection types.
 func Commands(makers *keyspace.Makers) []engine.Command {
 	return []engine.Command{
 		{Spec: &expireSpec, Run: expire},
@@ -59,7 +58,7 @@ func Commands(makers *keyspace.Makers) []engine.Command {
 	}
 }
 
-// keyStep is the row of a step on one key, its first argument.
+// keyStep returns the spec of a step whose first argument is its only key.
 func keyStep(number uint16, name string, arity int, flags command.Flag, access command.KeyAccess) command.Spec {
 	return command.Spec{
 		Name: name, Number: number, Group: command.GroupGeneric, Arity: arity, Flags: flags | command.Internal,
@@ -67,7 +66,7 @@ func keyStep(number uint16, name string, arity int, flags command.Flag, access c
 	}
 }
 
-// shardStep is the row of a step on a whole shard.
+// shardStep returns the spec of a step that operates on a whole shard.
 func shardStep(number uint16, name string, arity int, flags command.Flag) command.Spec {
 	return command.Spec{
 		Name: name, Number: number, Group: command.GroupGeneric, Arity: arity, Flags: flags | command.Internal,

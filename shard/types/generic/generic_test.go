@@ -83,14 +83,14 @@ func TestObject(t *testing.T) {
 	}
 	h.Now += 7000
 	h.Expect("OBJECT IDLETIME k", ":7")
-	h.Expect("TYPE k", "+string") // no access
+	h.Expect("TYPE k", "+string") // TYPE does not count as an access
 	h.Expect("OBJECT IDLETIME k", ":7")
 	h.Do("GET k")
 	h.Expect("OBJECT IDLETIME k", ":0")
 	small, large := h.Do("MEMORY USAGE k"), 0
 	h.DoArgs("SET", "k", strings.Repeat("x", 100000))
 	if _, err := fmt.Sscanf(h.Do("MEMORY USAGE k SAMPLES 0"), ":%d", &large); err != nil || large < 100000 || small == fmt.Sprint(":", large) {
-		t.Errorf("usage %s and then %d", small, large)
+		t.Errorf("MEMORY USAGE was %s for a small value and %d for a large one", small, large)
 	}
 }
 
@@ -105,12 +105,12 @@ func TestObjectUnderLFU(t *testing.T) {
 		h.Do("GET k")
 	}
 	if got := h.Do("OBJECT FREQ k"); got == ":5" || got == ":0" {
-		t.Errorf("after 50 uses %s", got)
+		t.Errorf("OBJECT FREQ is %s after 50 accesses", got)
 	}
 	h.Expect("OBJECT IDLETIME k", "-ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.")
 }
 
-// fill makes a value of each type under the type's name, of n elements.
+// fill creates a value of each type with n elements and returns the keys, which are named after the types.
 func fill(h *enginetest.Harness, n int) (keys []string) {
 	h.DoArgs("SET", "string", strings.Repeat("s", n))
 	h.DoArgs("SET", "int", fmt.Sprint(n))
@@ -124,18 +124,18 @@ func fill(h *enginetest.Harness, n int) (keys []string) {
 	return []string{"string", "int", "list", "intset", "set", "zset", "hash"}
 }
 
-// content shows all of a key's value.
+// content describes a key's value, type, encoding and expiry.
 func content(h *enginetest.Harness, key string) string {
 	read := map[string]string{"+string": "GET %s", "+list": "LRANGE %s 0 -1", "+set": "SMEMBERS %s", "+zset": "ZRANGE %s 0 -1 WITHSCORES", "+hash": "HGETALL %s"}
 	kind := h.Do("TYPE " + key)
 	fields := strings.Fields(h.Do(fmt.Sprintf(read[kind], key)))
-	if kind == "+set" || kind == "+hash" { // in no order
+	if kind == "+set" || kind == "+hash" { // these types are unordered
 		slices.Sort(fields)
 	}
 	return strings.Join(append(fields, kind, h.Do("OBJECT ENCODING "+key), h.Do("PEXPIRETIME "+key)), " ")
 }
 
-// TestImages takes values of all types and encodings to another key by image.
+// TestImages copies values of various types and encodings to another key by way of an image.
 func TestImages(t *testing.T) {
 	for _, n := range []int{1, 50, 700} {
 		h := newHarness(t)
@@ -147,16 +147,16 @@ func TestImages(t *testing.T) {
 			image := h.Raw([][]byte{[]byte("~image"), []byte(key)})
 			image = slices.Clone(image[slices.Index(image, '\n')+1 : len(image)-2])
 			if got := content(h, key); got != was {
-				t.Errorf("%d: %s was changed by its image\n got %s\nwas %s", n, key, got, was)
+				t.Errorf("%d: creating an image changed %s\n got %s\nwant %s", n, key, got, was)
 			}
 			h.Events = h.Events[:0]
 			h.Raw([][]byte{[]byte("~put"), []byte("to"), image, []byte("copy_to")})
 			h.ExpectEvents("copy_to to")
 			h.Do("~drop " + key + " rename_from")
 			h.ExpectEvents("rename_from " + key)
-			clear(image) // nothing may be kept of it
+			clear(image) // the stored value must not alias the image
 			if got := content(h, "to"); got != was {
-				t.Errorf("%d: %s arrived as\n    %s\nwas %s", n, key, got, was)
+				t.Errorf("%d: copy of %s differs\n got %s\nwant %s", n, key, got, was)
 			}
 		}
 	}
@@ -175,14 +175,14 @@ func TestRenameAndMoveInOneShard(t *testing.T) {
 		h.Expect("~rename "+key+" there", ":1")
 		h.ExpectEvents("rename_from "+key, "rename_to there")
 		if got := content(h, "there"); got != was {
-			t.Errorf("%s arrived as\n    %s\nwas %s", key, got, was)
+			t.Errorf("%s differs after rename\n got %s\nwant %s", key, got, was)
 		}
 		h.Expect("~move there 5", ":1")
 		h.ExpectEvents("move_from there", "move_to there")
 		h.Expect("~move there 5", ":0")
 		h.DB = 5
 		if got := content(h, "there"); got != was {
-			t.Errorf("%s moved as\n    %s\nwas %s", key, got, was)
+			t.Errorf("%s differs after move\n got %s\nwant %s", key, got, was)
 		}
 		h.Expect("~move there 6", ":1")
 		h.DB = 0

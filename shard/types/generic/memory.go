@@ -12,7 +12,7 @@ var memorySpec = command.Spec{
 	Number:     135,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "Where memory goes",
+	Summary:    "Groups the subcommands that report and manage memory usage",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -26,14 +26,13 @@ var memorySpec = command.Spec{
 	},
 }
 
-// MemoryHelpRow is MEMORY HELP's. It has no key, so its handler is a program of
-// the coordinator.
+// MemoryHelpSpec is the spec of MEMORY HELP. The command has no key, so its handler is in package programs.
 var MemoryHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     136,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "What MEMORY can do",
+	Summary:    "Describes the MEMORY subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -45,8 +44,8 @@ var memoryUsageSpec = command.Spec{
 	Number:     137,
 	Group:      command.GroupServer,
 	Since:      "4.0.0",
-	Summary:    "How many bytes a key and its value take",
-	Complexity: "O(N), N the elements sampled",
+	Summary:    "Returns the number of bytes that a key and its value use",
+	Complexity: "O(N), where N is the number of elements sampled",
 	Arity:      -3,
 	Flags:      command.ReadOnly,
 	Keys: []command.KeySpec{
@@ -59,8 +58,7 @@ var memoryUsageSpec = command.Spec{
 	},
 }
 
-// memoryUsage takes Redis's sample count, but needs no samples: objects know
-// what they take.
+// memoryUsage accepts the SAMPLES option for compatibility but ignores it, because objects track their own size.
 func memoryUsage(c *engine.Ctx) {
 	for i := 3; i < len(c.Args); i += 2 {
 		if !c.ArgIs(i, "SAMPLES") || i+1 == len(c.Args) {

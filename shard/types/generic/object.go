@@ -13,7 +13,7 @@ var objectSpec = command.Spec{
 	Number:     143,
 	Group:      command.GroupGeneric,
 	Since:      "2.2.3",
-	Summary:    "Looks behind a value",
+	Summary:    "Groups the subcommands that inspect how a value is stored",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -31,7 +31,7 @@ var objectEncodingSpec = command.Spec{
 	Number:     144,
 	Group:      command.GroupGeneric,
 	Since:      "2.2.3",
-	Summary:    "How a value is stored",
+	Summary:    "Returns the encoding of a key's value",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Nondeterministic,
@@ -51,7 +51,7 @@ var objectFreqSpec = command.Spec{
 	Number:     145,
 	Group:      command.GroupGeneric,
 	Since:      "4.0.0",
-	Summary:    "How often a key was used of late, as the LFU counter has it",
+	Summary:    "Returns a key's LFU access counter",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Nondeterministic,
@@ -71,7 +71,7 @@ var objectIdletimeSpec = command.Spec{
 	Number:     147,
 	Group:      command.GroupGeneric,
 	Since:      "2.2.3",
-	Summary:    "Seconds since a key was last used",
+	Summary:    "Returns the number of seconds since a key was last accessed",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Nondeterministic,
@@ -91,7 +91,7 @@ var objectRefcountSpec = command.Spec{
 	Number:     148,
 	Group:      command.GroupGeneric,
 	Since:      "2.2.3",
-	Summary:    "How many references a value has",
+	Summary:    "Returns the reference count of a key's value",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Nondeterministic,
@@ -106,14 +106,13 @@ var objectRefcountSpec = command.Spec{
 	},
 }
 
-// ObjectHelpRow is OBJECT HELP's. It has no key, so its handler is a program of
-// the coordinator.
+// ObjectHelpSpec is the spec of OBJECT HELP. The command has no key, so its handler is in package programs.
 var ObjectHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     146,
 	Group:      command.GroupGeneric,
 	Since:      "6.2.0",
-	Summary:    "What OBJECT can do",
+	Summary:    "Describes the OBJECT subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -128,12 +127,10 @@ const (
 	policySwitchNote = "Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
 )
 
-// maxEmbedded is the longest string that Redis puts into one block with its
-// header, in bytes.
+// maxEmbedded is the length in bytes of the longest string that Redis stores with the embstr encoding.
 const maxEmbedded = 44
 
-// look returns the key's record without counting an access, or replies that
-// there is none.
+// peekOrNull returns the key's record without counting an access. If the key does not exist, it replies with null.
 func peekOrNull(c *engine.Ctx) (r data.Ref, ok bool) {
 	if r = c.KS.Peek(&c.Key); r == 0 {
 		c.Out.Null()
@@ -147,7 +144,7 @@ func objectEncoding(c *engine.Ctx) {
 	}
 }
 
-// Encoding returns what OBJECT ENCODING says of a key's record.
+// Encoding returns what OBJECT ENCODING reports for a key's record.
 func Encoding(c *engine.Ctx, r data.Ref) string {
 	switch {
 	case c.KS.Kind(r) != keyspace.String:
@@ -182,8 +179,8 @@ func objectFreq(c *engine.Ctx) {
 	}
 }
 
-// Redis shares the objects of small integers, unless each needs a clock to be evicted by, and answers for them
-// with what stands for "shared for ever".
+// Redis shares the objects of small integers, unless the eviction policy needs an access clock per key. It reports a
+// fixed reference count for shared objects.
 const (
 	sharedIntegers = 10000
 	sharedRefcount = 1<<31 - 1
@@ -195,7 +192,7 @@ func objectRefcount(c *engine.Ctx) {
 	}
 }
 
-// Refcount returns what OBJECT REFCOUNT says of a key's record.
+// Refcount returns what OBJECT REFCOUNT reports for a key's record.
 func Refcount(c *engine.Ctx, r data.Ref) int64 {
 	if shares := c.Cfg.MaxMemory == 0 || !c.Cfg.Policy.UsesAccessClock(); shares && c.KS.Kind(r) == keyspace.String && c.KS.IsInt(r) {
 		if n, _ := c.IntOf(r); n >= 0 && n < sharedIntegers {

@@ -10,7 +10,7 @@ var persistSpec = command.Spec{
 	Number:     149,
 	Group:      command.GroupGeneric,
 	Since:      "2.2.0",
-	Summary:    "Lets a key live for ever",
+	Summary:    "Removes a key's time to live",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Write | command.Fast,

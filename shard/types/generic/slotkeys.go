@@ -7,14 +7,13 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// Names of the steps on one slot of a shard.
+// Names of the steps that operate on one slot of a shard.
 const (
 	SlotLenName  = "~slotlen"
 	SlotKeysName = "~slotkeys"
 )
 
-// ~slotlen <slot> replies with how many keys the database has in a slot of the
-// shard.
+// ~slotlen <slot> replies with the number of keys that the database holds in a slot of this shard.
 var stepSlotLenSpec = shardStep(303, SlotLenName, 2, command.ReadOnly|command.Fast)
 
 func stepSlotLen(c *engine.Ctx) {
@@ -25,8 +24,7 @@ func stepSlotLen(c *engine.Ctx) {
 	c.Out.Int(int64(c.KS.SlotLen(int(c.Key.DB), uint16(slotNum))))
 }
 
-// ~slotkeys <slot> <count> replies with the names of up to count keys that the
-// database has in a slot of the shard, expired ones left out.
+// ~slotkeys <slot> <count> replies with up to count unexpired keys that the database holds in a slot of this shard.
 var stepSlotKeysSpec = shardStep(302, SlotKeysName, 3, command.ReadOnly)
 
 func stepSlotKeys(c *engine.Ctx) {
@@ -40,7 +38,7 @@ func stepSlotKeys(c *engine.Ctx) {
 	var found []data.Ref
 	pos, end := uint64(slotNum)<<data.ScanBits, uint64(slotNum+1)<<data.ScanBits
 	for pos < end && len(found) < left {
-		// A scan may end among the keys of the slots that follow.
+		// A scan may run past the end of the slot.
 		pos = c.KS.Scan(db, pos, left-len(found), func(r data.Ref) {
 			if len(found) < left && slot.Of(c.KS.Arena.Key(r)) == slotNum {
 				found = append(found, r)

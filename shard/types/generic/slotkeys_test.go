@@ -12,7 +12,7 @@ func TestSlotKeys(t *testing.T) {
 	const keys = 300
 	h := newHarness(t)
 	slotNum := slot.Of([]byte("{a}"))
-	next := "x" // a key of a slot that a scan may run on into
+	next := "x" // a key in a nearby later slot, which a scan could overrun into
 	for i := 0; slot.Of([]byte(next)) <= slotNum || slot.Of([]byte(next)) > slotNum+20; i++ {
 		next = fmt.Sprint("n", i)
 	}
@@ -25,7 +25,7 @@ func TestSlotKeys(t *testing.T) {
 	}
 	h.Expect(fmt.Sprint("~slotlen ", slotNum), ":0")
 	if got := string(query("~slotkeys", slotNum, 10)); got != "*0\r\n" {
-		t.Errorf("an empty slot has %q", got)
+		t.Errorf("empty slot returned %q", got)
 	}
 	h.Expect("SET "+next+" v", "+OK")
 	for i := range keys {
@@ -43,7 +43,7 @@ func TestSlotKeys(t *testing.T) {
 			}
 		})
 		if want := min(count, keys); len(names) != want || total != want || foreign > 0 {
-			t.Errorf("%d asked for: %d names, %d different, %d of other slots", count, total, len(names), foreign)
+			t.Errorf("count %d: got %d names, %d distinct, %d from other slots", count, total, len(names), foreign)
 		}
 	}
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// ~fewimage <key> <most> is ~image, but replies with the number of elements if the key has a collection with more.
+// ~fewimage <key> <limit> is like ~image, but replies with the element count if the key holds a collection of more than
+// limit elements.
 var stepSmallImageSpec = keyStep(464, "~fewimage", 3, command.ReadOnly, command.RO|command.Access)
 
 func stepSmallImage(c *engine.Ctx) {
-	limit, _ := num.ParseInt(c.Args[2]) // the program's
+	limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	if r := c.KS.Peek(&c.Key); r != 0 {
 		if o := c.KS.Object(r); o != nil && int64(o.Len()) > limit {
 			c.Out.Int(int64(o.Len()))
@@ -22,26 +23,28 @@ func stepSmallImage(c *engine.Ctx) {
 	stepImage(c)
 }
 
-// ~part <key> <place> <db> <to> replies with operations for ~fill that give a part of the key's collection to another key, and
-// with the place of the next part, empty after the last. The first place is empty.
+// ~part <key> <cursor> <db> <to> exports one chunk of the key's collection. It replies with the operations that ~fill
+// applies to the key to, and with the cursor of the next chunk. The cursor is empty for the first chunk and after the
+// last.
 var stepExportChunkSpec = keyStep(465, "~part", 5, command.ReadOnly, command.RO|command.Access)
 
 func stepExportChunk(c *engine.Ctx) {
-	db, _ := num.ParseInt(c.Args[3]) // the program's
+	db, _ := num.ParseInt(c.Args[3]) // generated internally, so always valid
 	ops, next := c.KS.Extract(&c.Key, c.Args[2], &keyspace.Key{Name: c.Args[4], DB: uint8(db)})
 	c.Out.Array(2)
 	c.Out.Bulk(ops)
 	c.Out.Bulk(next)
 }
 
-// ~fill <key> <operations> [<event>] carries out operations of ~part. The event comes with the last ones. It replies nothing.
+// ~fill <key> <operations> [<event>] applies operations produced by ~part. The event is passed with the last chunk. It
+// writes no reply.
 var stepImportChunkSpec = keyStep(466, "~fill", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepImportChunk(c *engine.Ctx, makers *keyspace.Makers) {
-	c.KS.Peek(&c.Key) // so that one whose time has come ends as such
+	c.KS.Peek(&c.Key) // expires the key first if it is due
 	m := keyspace.NewImport(c.KS, makers)
 	if err := m.Apply(c.Args[2]); err != nil {
-		panic(err) // the operations are this program's
+		panic(err) // the operations were generated internally
 	}
 	if m.Finish(); len(c.Args) > 3 {
 		notifyStored(c, c.Key, string(c.Args[3]))

@@ -10,15 +10,16 @@ import (
 	"github.com/troupedb/troupe/shard/storage/rdb"
 )
 
-// DumpHeader is what stands before each part of a dump, little endian: where the next part begins, 0: this is the
-// last one; and for how many milliseconds the key still lives, 0: for ever.
+// DumpHeader is the size of the header before each chunk of a dump. The header consists of two little-endian integers:
+// the cursor of the next chunk, or 0 for the last chunk, and the key's TTL in milliseconds, or 0 if it does not expire.
 const DumpHeader = 16
 
-// dumpPart is about how many bytes of a large value one step replies with. That takes a shard about a millisecond.
+// dumpChunkBytes is the approximate size of the chunk of a large value that one step returns. It takes a shard about a
+// millisecond.
 const dumpChunkBytes = 128 << 10
 
-// ~dump <key> <place> replies with the part of the key's value that begins there, 0 at first, as RDB files have it;
-// null if there is no key. The caller keeps the key locked until it has all parts.
+// ~dump <key> <cursor> replies with the chunk of the key's RDB-encoded value that starts at cursor, or with null if the
+// key does not exist. The first cursor is 0. The caller must keep the key locked until it has read all chunks.
 var stepDumpSpec = keyStep(320, "~dump", 3, command.ReadOnly|command.Nondeterministic, command.RO|command.Access)
 
 func stepDump(c *engine.Ctx) {
@@ -27,7 +28,7 @@ func stepDump(c *engine.Ctx) {
 		c.Out.Null()
 		return
 	}
-	cursor, _ := num.ParseInt(c.Args[2]) // the program's
+	cursor, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	var e rdb.Encoder
 	var rest *rdb.Cursor
 	part := make([]byte, DumpHeader, DumpHeader+64)
@@ -48,16 +49,19 @@ func stepDump(c *engine.Ctx) {
 	c.Out.Bulk(part)
 }
 
-// ~load <key> <operations> [<ttl> <use> <option> ...] carries out operations of rdb.ReadPayload for the key. The last ones come with
-// what RESTORE has said: the time to live in milliseconds, 0: none or in the operations; and for how many seconds the
-// key was not used or, with an LFU policy, its frequency, -1: as of a new key; and its options, for replicas. It replies nothing.
+// ~load <key> <operations> [<ttl> <access> <option> ...] applies operations produced by rdb.ReadPayload to the key. It
+// writes no reply. The last chunk also carries the arguments of RESTORE:
+//
+//   - ttl is in milliseconds, or 0 if there is no expiry or the operations include it.
+//   - access is the idle time in seconds or, under an LFU policy, the frequency. -1 selects the value for a new key.
+//   - The options are passed along for downstream Redis servers.
 var stepLoadSpec = keyStep(321, "~load", -3, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepLoad(c *engine.Ctx, makers *keyspace.Makers) {
-	c.KS.Peek(&c.Key) // so that one whose time has come ends as such
+	c.KS.Peek(&c.Key) // expires the key first if it is due
 	m := keyspace.NewImport(c.KS, makers)
 	if err := m.Apply(c.Args[2]); err != nil {
-		panic(err) // the operations are this program's
+		panic(err) // the operations were generated internally
 	}
 	m.Finish()
 	if len(c.Args) < 5 {

@@ -10,14 +10,14 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// imageHeader is what stands before an image of keyspace.AppendImage: the expiry in Unix
-// milliseconds, little endian, 0: none.
+// imageHeader is the size of the header before an image from keyspace.AppendImage. It holds the expiry in Unix
+// milliseconds, little-endian, or 0 for none.
 const imageHeader = 8
 
-// ~image <key> [<most> <life>] replies with the image of the key's value, null if there
-// is none, and 0 if it is far longer than so many bytes, or a stream, or the key lives for less
-// than so many milliseconds. With these the expiry is what is left of the key's life: the image is
-// for a node whose clock may be another.
+// ~image <key> [<limit> <min-ttl>] replies with the image of the key's value, or with null if the key does not exist.
+// With the optional arguments, it replies with 0 if the value is a stream, uses more than limit bytes or expires in
+// less than min-ttl milliseconds. In that form the header holds the remaining TTL instead of the expiry, because the
+// image is meant for a node whose clock may differ.
 var stepImageSpec = keyStep(283, "~image", -2, command.ReadOnly, command.RO|command.Access)
 
 func stepImage(c *engine.Ctx) {
@@ -35,20 +35,20 @@ func stepImage(c *engine.Ctx) {
 	}
 }
 
-// ImageExpiry returns the expiry in an image.
+// ImageExpiry returns the expiry stored in an image's header.
 func ImageExpiry(image []byte) int64 { return int64(binary.LittleEndian.Uint64(image)) }
 
-// SetImageExpiry changes the expiry in an image.
+// SetImageExpiry sets the expiry in an image's header.
 func SetImageExpiry(image []byte, at int64) { binary.LittleEndian.PutUint64(image, uint64(at)) }
 
-// withinReach tells whether a key is as small, and lives as long, as was asked for.
+// withinImageLimits reports whether a key satisfies the size and TTL arguments of ~image.
 func withinImageLimits(c *engine.Ctx, r data.Ref) bool {
-	limit, _ := num.ParseInt(c.Args[2]) // both are a program's
+	limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	minTTL, _ := num.ParseInt(c.Args[3])
 	size := int64(len(c.KS.Arena.Val(r)))
 	if o := c.KS.Object(r); o != nil {
 		if o.Kind() == keyspace.Stream {
-			return false // most commands on it depend on the time
+			return false // most stream commands depend on the current time
 		}
 		size = o.MemBytes()
 	}
@@ -56,20 +56,19 @@ func withinImageLimits(c *engine.Ctx, r data.Ref) bool {
 	return size <= limit && (end == 0 || end >= c.KS.Now()+minTTL)
 }
 
-// ~put <key> <image> <event> makes the image the key's value, whatever the key
-// held. It replies nothing.
+// ~put <key> <image> <event> stores the image at the key, replacing any existing value. It writes no reply.
 var stepPutSpec = keyStep(293, "~put", 4, command.Write|command.DenyOOM, command.OW|command.Update)
 
 func stepPut(c *engine.Ctx, makers *keyspace.Makers) {
 	image := c.Args[2]
 	if r := c.KS.Peek(&c.Key); r != 0 {
-		c.KS.Remove(&c.Key, r) // as in Redis the key is a new one
+		c.KS.Remove(&c.Key, r) // as in Redis, the result counts as a new key
 	}
 	c.KS.PutImage(&c.Key, makers, image[imageHeader:], ImageExpiry(image))
 	notifyStored(c, c.Key, string(c.Args[3]))
 }
 
-// ~drop <key> <event> removes a key whose image was taken. It replies nothing.
+// ~drop <key> <event> removes a key and emits the given keyspace event. It writes no reply.
 var stepDropSpec = keyStep(272, "~drop", 3, command.Write, command.RM|command.Delete)
 
 func stepDrop(c *engine.Ctx) {

@@ -7,7 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Steps of the programs that count keys, each replying 1 or 0.
+// Steps of the commands that count keys. Each replies with 1 or 0.
 var (
 	stepDelSpec    = keyStep(270, "~del", 2, command.Write, command.RM|command.Delete)
 	stepExistsSpec = keyStep(275, "~exists", 2, command.ReadOnly|command.Fast, command.RO)
@@ -27,7 +27,7 @@ func stepDel(c *engine.Ctx) {
 
 func stepExists(c *engine.Ctx) { c.Out.Int(boolToInt(c.FindNoTouch() != 0)) }
 
-// stepTouch touches the key for clients with CLIENT NO-TOUCH, too.
+// stepTouch updates the key's access time even for clients that set CLIENT NO-TOUCH.
 func stepTouch(c *engine.Ctx) {
 	c.KS.NoTouch = false
 	c.Out.Int(boolToInt(c.Find() != 0))
@@ -40,8 +40,8 @@ func boolToInt(is bool) int64 {
 	return 0
 }
 
-// ~rename <key> <new name> [NX] does all of RENAME where both names, which the
-// caller has locked, are on this shard: the value itself is moved.
+// ~rename <key> <new name> [NX] performs a complete RENAME when both keys are on this shard, by moving the value
+// itself. The caller must have locked both keys.
 var stepRenameSpec = keyStep(295, "~rename", -3, command.Write|command.Nondeterministic, command.RW|command.Access|command.Delete)
 
 func stepRename(c *engine.Ctx) {
@@ -66,8 +66,8 @@ func stepRename(c *engine.Ctx) {
 	c.Out.Int(1)
 }
 
-// ~move <key> <database> does all of MOVE; the caller has the key locked in
-// both databases. It replies 1 or 0.
+// ~move <key> <database> performs a complete MOVE and replies with 1 or 0. The caller must have locked the key in both
+// databases.
 var stepMoveSpec = keyStep(292, "~move", 3, command.Write|command.Fast|command.Nondeterministic, command.RW|command.Access|command.Update)
 
 func stepMove(c *engine.Ctx) {
@@ -88,15 +88,15 @@ func stepMove(c *engine.Ctx) {
 	c.Out.Int(1)
 }
 
-// arrived tells that a value has come to the key to.
+// notifyStored reports that a value was stored at the given key, and wakes the clients blocked on it.
 func notifyStored(c *engine.Ctx, to keyspace.Key, event string) {
 	c.Key = to
 	c.Changed(engine.NotifyGeneric, event)
 	c.SignalReady()
 }
 
-// ~watch replies with the version that ~unchanged <key> <version> wants to hear
-// again; that replies 1 or 0. ~unwatch replies nothing.
+// ~watch replies with the key's version. ~unchanged <key> <version> replies with 1 if the key still has that version,
+// and with 0 otherwise. ~unwatch writes no reply.
 var (
 	stepWatchSpec     = keyStep(311, "~watch", 2, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)
 	stepUnwatchSpec   = keyStep(310, "~unwatch", 2, command.ReadOnly|command.Fast|command.Nondeterministic, command.RO)

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// ~census replies with the number of keys of the database and a random number.
+// ~census replies with the number of keys in the database and a random number.
 var stepKeyCountSpec = shardStep(266, "~census", 1, command.ReadOnly|command.Fast)
 
 func stepKeyCount(c *engine.Ctx) {
@@ -18,7 +18,7 @@ func stepKeyCount(c *engine.Ctx) {
 	c.Out.Int(int64(c.Rand.Uint64() >> 1))
 }
 
-// ~flushdb empties the database, ~flushall all of them. They reply nothing.
+// ~flushdb empties the current database and ~flushall empties all databases. Neither writes a reply.
 var (
 	stepFlushDBSpec  = shardStep(278, "~flushdb", 1, command.Write)
 	stepFlushAllSpec = shardStep(277, "~flushall", 1, command.Write)
@@ -32,7 +32,7 @@ func stepFlushAll(c *engine.Ctx) {
 	}
 }
 
-// ~swapdb <db> <db> exchanges two databases. It replies nothing.
+// ~swapdb <db> <db> swaps two databases. It writes no reply.
 var stepSwapDBSpec = shardStep(305, "~swapdb", 3, command.Write|command.Fast)
 
 func stepSwapDB(c *engine.Ctx) {
@@ -43,7 +43,7 @@ func stepSwapDB(c *engine.Ctx) {
 	}
 }
 
-// ~keys <pattern> replies with the names that match.
+// ~keys <pattern> replies with the keys that match the pattern.
 var stepKeysSpec = shardStep(286, "~keys", 2, command.ReadOnly)
 
 func stepKeys(c *engine.Ctx) {
@@ -58,9 +58,8 @@ func writeKeys(c *engine.Ctx, refs []data.Ref) {
 	}
 }
 
-// ~scan <position> <count> <pattern> <type> goes on with a scan of the keyspace
-// at a position of Keyspace.Scan. It replies with the next position, how many keys
-// it looked at, and those that match. An empty type is any; so is the pattern *.
+// ~scan <position> <count> <pattern> <type> resumes a keyspace scan at the given position. It replies with the next
+// position, the number of keys visited and the keys that match. An empty type matches every type.
 var stepScanSpec = shardStep(296, "~scan", 5, command.ReadOnly)
 
 func stepScan(c *engine.Ctx) {
@@ -86,7 +85,7 @@ func stepScan(c *engine.Ctx) {
 	writeKeys(c, found)
 }
 
-// sameType compares without regard to case, as SCAN does.
+// sameType reports whether name is the name of kind. Like SCAN, it ignores case.
 func sameType(name []byte, kind keyspace.Kind) bool {
 	word := kind.String()
 	if len(name) != len(word) {
@@ -103,7 +102,7 @@ func sameType(name []byte, kind keyspace.Kind) bool {
 	return true
 }
 
-// ~randomkey replies with a random key of the database, or null.
+// ~randomkey replies with a random key from the database, or with null if the database is empty.
 var stepRandomKeySpec = shardStep(294, "~randomkey", 1, command.ReadOnly)
 
 func stepRandomKey(c *engine.Ctx) {
@@ -115,14 +114,15 @@ func stepRandomKey(c *engine.Ctx) {
 	c.Out.Bulk(c.KS.Arena.Key(r))
 }
 
-// ~moment <name> ends the walk for a snapshot, see engine.Reach. It replies 1 if the copy is exact, else 0.
+// ~moment <name> finishes the scan for a snapshot; see engine.ReachSnapshotPoint. It replies with 1 if the snapshot is
+// exact at this point, and with 0 otherwise.
 var stepSnapshotPointSpec = shardStep(590, "~moment", 2, command.ReadOnly|command.Nondeterministic)
 
 func stepSnapshotPoint(c *engine.Ctx) {
 	c.Out.Int(boolToInt(c.Engine().ReachSnapshotPoint(string(c.Args[1]))))
 }
 
-// ~import <operations> carries out operations of rdb.Read. It replies OK or an error.
+// ~import <operations> applies operations produced by rdb.Read. It replies with OK or an error.
 var stepImportSpec = shardStep(591, "~import", 2, command.Write|command.DenyOOM)
 
 func stepImport(c *engine.Ctx, makers *keyspace.Makers) {

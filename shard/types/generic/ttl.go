@@ -10,7 +10,7 @@ var ttlSpec = command.Spec{
 	Number:     228,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "How many seconds a key still has",
+	Summary:    "Returns a key's remaining time to live in seconds",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,
@@ -22,7 +22,7 @@ var ttlSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey},
 	},
 	History: []command.Change{
-		{Since: "2.8.0", What: "Answers -2 for a key that is not there."},
+		{Since: "2.8.0", What: "Returns -2 if the key does not exist."},
 	},
 }
 
@@ -31,7 +31,7 @@ var pttlSpec = command.Spec{
 	Number:     156,
 	Group:      command.GroupGeneric,
 	Since:      "2.6.0",
-	Summary:    "How many milliseconds a key still has",
+	Summary:    "Returns a key's remaining time to live in milliseconds",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,
@@ -43,7 +43,7 @@ var pttlSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey},
 	},
 	History: []command.Change{
-		{Since: "2.8.0", What: "Answers -2 for a key that is not there."},
+		{Since: "2.8.0", What: "Returns -2 if the key does not exist."},
 	},
 }
 
@@ -52,7 +52,7 @@ var expiretimeSpec = command.Spec{
 	Number:     86,
 	Group:      command.GroupGeneric,
 	Since:      "7.0.0",
-	Summary:    "The Unix time in seconds at which a key ends",
+	Summary:    "Returns the Unix time in seconds at which a key expires",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast | command.Nondeterministic,
@@ -69,7 +69,7 @@ var pexpiretimeSpec = command.Spec{
 	Number:     152,
 	Group:      command.GroupGeneric,
 	Since:      "7.0.0",
-	Summary:    "The Unix time in milliseconds at which a key ends",
+	Summary:    "Returns the Unix time in milliseconds at which a key expires",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast | command.Nondeterministic,
@@ -86,14 +86,14 @@ func pttl(c *engine.Ctx)        { writeExpiry(c, false, 1) }
 func expiretime(c *engine.Ctx)  { writeExpiry(c, true, 1000) }
 func pexpiretime(c *engine.Ctx) { writeExpiry(c, true, 1) }
 
-// What takes the place of a time.
+// Special values that are returned instead of a time.
 const (
 	noExpiry = -1
 	noKey    = -2
 )
 
-// writeExpiry replies with the key's expiry, or what is left until then, in
-// units of so many milliseconds, rounded.
+// writeExpiry replies with the key's expiry time if absolute is set, and with its remaining TTL otherwise. The result
+// is rounded to a multiple of unit milliseconds.
 func writeExpiry(c *engine.Ctx, absolute bool, unit int64) {
 	r := c.FindNoTouch()
 	if r == 0 {
@@ -109,7 +109,7 @@ func writeExpiry(c *engine.Ctx, absolute bool, unit int64) {
 		when = max(when-c.Now(), 0)
 	}
 	if unit > 1 {
-		when = when/unit + when%unit/(unit/2) // without overflow
+		when = when/unit + when%unit/(unit/2) // rounds without overflowing
 	}
 	c.Out.Int(when)
 }

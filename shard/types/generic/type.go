@@ -10,7 +10,7 @@ var typeSpec = command.Spec{
 	Number:     229,
 	Group:      command.GroupGeneric,
 	Since:      "1.0.0",
-	Summary:    "The kind of value that a key holds",
+	Summary:    "Returns the type of a key's value",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,

@@ -11,9 +11,12 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// Slice is the step that does a part of a search whose results are stored: ~geoslice <key> <most> <place> <step> <argument> …, with
-// the name of the step that does all of it, and its arguments behind the key. It looks at so many members from the place on, which
-// is empty at first.
+// ChunkStep is the name of the step that runs one chunk of a search whose results are stored:
+//
+//	~geoslice <key> <limit> <cursor> <step> <argument> …
+//
+// step names the step that would run the whole search, and is followed by that step's arguments after the key. One call
+// examines up to limit members, starting at cursor. The first cursor is empty.
 const ChunkStep = "~geoslice"
 
 var chunkSpec = command.Spec{
@@ -21,18 +24,18 @@ var chunkSpec = command.Spec{
 	Keys: command.Key1(command.RO | command.Access), Route: command.RouteSingle,
 }
 
-// Sliced is an answer to Slice.
+// Chunk is a parsed reply of ChunkStep.
 type Chunk struct {
-	Next     []byte // the next place, nil: there is none
-	Count    int64  // how many results are wanted, 0: all
-	Any      bool   // whichever they are
-	Farthest bool   // else the nearest
-	Found    []byte // of each: member, score, and distance as a score, as bulk strings
+	Next     []byte // cursor of the next chunk, or nil at the end
+	Count    int64  // the COUNT option; 0 means all
+	Any      bool   // the ANY option
+	Farthest bool   // keep the farthest results instead of the nearest
+	Found    []byte // three bulk strings per result: member, score and distance, encoded like a score
 }
 
-const chunkHeaderBytes = 1 + 3*8 + 1 + 8 // bytes
+const chunkHeaderBytes = 1 + 3*8 + 1 + 8
 
-// ReadSliced splits an answer, which is no error.
+// ParseChunk parses a reply of ChunkStep, which must not be an error.
 func ParseChunk(b []byte) (s Chunk) {
 	if b[0] == 1 {
 		s.Next = b[1:25]
@@ -42,7 +45,8 @@ func ParseChunk(b []byte) (s Chunk) {
 	return s
 }
 
-// place is where a search goes on: in a range of scores, behind so many members with a score.
+// searchCursor is the position at which a search resumes: the index of a cell's score range, a score in it, and the
+// number of members with that score to skip.
 type searchCursor struct {
 	cell, skip uint64
 	score      float64
@@ -57,7 +61,7 @@ func parseSearchCursor(b []byte) (p searchCursor) {
 }
 
 func chunk(c *engine.Ctx) {
-	limit, _ := num.ParseInt(c.Args[2]) // a program's
+	limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	from, o := parseSearchCursor(c.Args[3]), options{isSearch: true, store: true}
 	switch string(c.Args[4]) {
 	case radiusStepSpec.Name:
@@ -92,7 +96,7 @@ func chunk(c *engine.Ctx) {
 	binary.LittleEndian.PutUint64(head[26:], uint64(o.count))
 }
 
-// part writes what it finds among the next most members, and returns where to go on, nil at the end.
+// searchChunk writes the matches among the next limit members and returns the cursor to resume from, or nil at the end.
 func (o *options) searchChunk(c *engine.Ctx, z *zset.ZSet, from searchCursor, limit int) (next *searchCursor) {
 	ruler, cell := o.shape.Ruler(), uint64(0)
 	var scratch [zset.ScoreBytes]byte

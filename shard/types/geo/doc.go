@@ -1,3 +1,3 @@
-// Package geo holds the commands on places. They are sorted sets whose scores are geohashes, see package geohash. Commands that
-// store what they find in another key are programs of the coordinator.
+// Package geo implements the geospatial commands. A geospatial index is a sorted set whose scores are geohashes; see
+// package geohash. The commands that store their results in another key are in package programs.
 package geo

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{
 	{Spec: &geoaddSpec, Run: geoadd},
 	{Spec: &geodistSpec, Run: geodist},
@@ -25,7 +25,8 @@ var Commands = []engine.Command{
 	{Spec: &storeStepSpec, Run: func(c *engine.Ctx) { search(c, options{isSearch: true, store: true}) }},
 }
 
-// find returns the key's sorted set. there is false if there is no key; ok is false, and the error written, if it holds another type.
+// find returns the key's sorted set and whether the key exists. If the key holds another type, it writes the error and
+// ok is false.
 func find(c *engine.Ctx) (z zset.ZSet, exists, ok bool) {
 	r, ok := c.FindKind(keyspace.SortedSet)
 	if !ok {
@@ -34,7 +35,7 @@ func find(c *engine.Ctx) (z zset.ZSet, exists, ok bool) {
 	return zset.At(c.KS, &c.Key, r), r != 0, true
 }
 
-// placeOf returns where a member is.
+// pointOf returns the coordinates of a member.
 func pointOf(z *zset.ZSet, member []byte) (p geohash.Point, ok bool) {
 	at := z.Find(member)
 	if !at.Found {
@@ -45,7 +46,7 @@ func pointOf(z *zset.ZSet, member []byte) (p geohash.Point, ok bool) {
 
 const errUnit reply.Error = "ERR unsupported unit provided. please use M, KM, FT, MI"
 
-// unit reads argument i as a unit, and returns its metres, or writes the error.
+// unit parses argument i as a distance unit and returns its length in meters. On failure it writes the error reply.
 func unit(c *engine.Ctx, i int) (meters float64, ok bool) {
 	switch {
 	case c.ArgIs(i, "M"):
@@ -61,7 +62,7 @@ func unit(c *engine.Ctx, i int) (meters float64, ok bool) {
 	return 0, false
 }
 
-// UnitArgs document a unit.
+// UnitArgs documents the distance unit argument.
 var UnitArgs = []command.Arg{
 	{Name: "m", Type: command.ArgPureToken, Token: "M"},
 	{Name: "km", Type: command.ArgPureToken, Token: "KM"},

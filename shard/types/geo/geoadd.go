@@ -16,8 +16,8 @@ var geoaddSpec = command.Spec{
 	Number:     367,
 	Group:      command.GroupGeo,
 	Since:      "3.2.0",
-	Summary:    "Adds places to a sorted set, or moves them",
-	Complexity: "O(log(N)) a place, N the members of the sorted set",
+	Summary:    "Adds members with coordinates to a geospatial index, or updates their coordinates",
+	Complexity: "O(log(N)) per member, where N is the size of the sorted set",
 	Arity:      -5,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatGeo,
@@ -79,7 +79,7 @@ options:
 	zset.AddScores(c, nx, xx, ch, scores, pairs)
 }
 
-// point reads arguments i and i+1 as a longitude and a latitude, or writes the error.
+// point parses arguments i and i+1 as a longitude and a latitude. On failure it writes the error reply.
 func point(c *engine.Ctx, i int) (p geohash.Point, ok bool) {
 	if p.Lon, ok = c.Float(i); !ok {
 		return p, false
@@ -94,7 +94,7 @@ func point(c *engine.Ctx, i int) (p geohash.Point, ok bool) {
 	return p, true
 }
 
-// sixDigits is C's %f.
+// formatCoordinate formats f like C's %f.
 func formatCoordinate(f float64) string {
 	switch {
 	case math.IsInf(f, 1):

@@ -11,8 +11,8 @@ var georadiusRoSpec = command.Spec{
 	Number:     372,
 	Group:      command.GroupGeo,
 	Since:      "3.2.10",
-	Summary:    "GEORADIUS without STORE",
-	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Summary:    "Read-only variant of GEORADIUS",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
 	Arity:      -6,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatGeo,
@@ -31,8 +31,8 @@ var georadiusbymemberRoSpec = command.Spec{
 	Number:     374,
 	Group:      command.GroupGeo,
 	Since:      "3.2.10",
-	Summary:    "GEORADIUSBYMEMBER without STORE",
-	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Summary:    "Read-only variant of GEORADIUSBYMEMBER",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
 	Arity:      -5,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatGeo,
@@ -43,7 +43,8 @@ var georadiusbymemberRoSpec = command.Spec{
 	ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` and `FROMMEMBER` arguments",
 }
 
-// RadiusArgs document GEORADIUS, or GEORADIUSBYMEMBER, up to STORE. anySince is the version since which they take ANY.
+// RadiusArgs documents the arguments of GEORADIUS or GEORADIUSBYMEMBER, excluding STORE and STOREDIST. anySince is the
+// version that added ANY.
 func RadiusArgs(byMember bool, anySince string) []command.Arg {
 	center := []command.Arg{{Name: "longitude", Type: command.ArgDouble}, {Name: "latitude", Type: command.ArgDouble}}
 	if byMember {
@@ -55,8 +56,9 @@ func RadiusArgs(byMember bool, anySince string) []command.Arg {
 	}, withArgs, countArgs(anySince), orderArgs)
 }
 
-// The steps of GEORADIUS, GEORADIUSBYMEMBER and GEOSEARCHSTORE take the words of the command, the source key first. They reply as
-// the command does or, if that stores, with member, score, … as ~zstore takes them.
+// The steps behind GEORADIUS, GEORADIUSBYMEMBER and GEOSEARCHSTORE take the command's arguments, with the source key
+// first. They reply like the command or, if the result is to be stored, with member and score pairs in the form that
+// ~zstore accepts.
 var (
 	radiusStepSpec = stepSpec(377, "~georadius", -6)
 	memberStepSpec = stepSpec(378, "~georadiusbymember", -5)

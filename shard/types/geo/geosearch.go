@@ -11,8 +11,8 @@ var geosearchSpec = command.Spec{
 	Number:     375,
 	Group:      command.GroupGeo,
 	Since:      "6.2.0",
-	Summary:    "The members in a circle or a box",
-	Complexity: "O(N+log(M)), N the members in the cells around the shape and M all",
+	Summary:    "Returns the members inside a circle or a box",
+	Complexity: "O(N+log(M)), where N is the number of members in the cells that cover the shape and M is the size of the sorted set",
 	Arity:      -7,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatGeo,
@@ -20,11 +20,12 @@ var geosearchSpec = command.Spec{
 	Route:      command.RouteSingle,
 	Args:       slices.Concat([]command.Arg{{Name: "key", Type: command.ArgKey}}, ShapeArgs, orderArgs, countArgs(""), withArgs),
 	History: []command.Change{
-		{Since: "7.0.0", What: "Takes units in upper case."},
+		{Since: "7.0.0", What: "Takes uppercase units."},
 	},
 }
 
-// ShapeArgs document what GEOSEARCH and GEOSEARCHSTORE look for, StoreOrderArgs how the latter ends.
+// ShapeArgs documents the search area of GEOSEARCH and GEOSEARCHSTORE. StoreOrderArgs documents the ordering and COUNT
+// options of GEOSEARCHSTORE.
 var (
 	ShapeArgs = []command.Arg{
 		{Name: "from", Type: command.ArgOneOf, Args: []command.Arg{

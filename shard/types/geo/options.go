@@ -23,7 +23,7 @@ const (
 	errShapeRequired              = "ERR exactly one of BYRADIUS and BYBOX can be specified for "
 )
 
-// order is how results are sorted.
+// order is the sort order of search results.
 type order int
 
 const (
@@ -32,23 +32,24 @@ const (
 	farthest
 )
 
-// options are a search's. Callers set the first four, which say what command it is.
+// options holds the parameters of a search. The caller sets the first four fields, which identify the command.
 type options struct {
-	isSearch bool // GEOSEARCH or GEOSEARCHSTORE; else GEORADIUS and its kin
+	isSearch bool // GEOSEARCH or GEOSEARCHSTORE, as opposed to the GEORADIUS family
 	byMember bool // GEORADIUSBYMEMBER
-	readOnly bool // GEORADIUS_RO and GEORADIUSBYMEMBER_RO, which do not know STORE
+	readOnly bool // GEORADIUS_RO or GEORADIUSBYMEMBER_RO, which do not accept STORE
 	store    bool // the results are stored
 
 	shape                         geohash.Shape
-	meters                        float64 // of the unit
-	hasCenter, hasShape           bool    // are given
+	meters                        float64 // length of the distance unit
+	hasCenter, hasShape           bool
 	withDist, withHash, withCoord bool
 	any, storeDist                bool
-	count                         int64 // 0: all
+	count                         int64 // 0 means all
 	order                         order
 }
 
-// parse reads the arguments, or writes the error. z has no elements if there is no key, and then no member is looked for.
+// parse parses the arguments. On failure it writes the error reply. If the key does not exist, z is empty and members
+// are not looked up.
 func (o *options) parse(c *engine.Ctx, z *zset.ZSet, exists bool) bool {
 	i := 2
 	if !o.isSearch {
@@ -74,7 +75,8 @@ func (o *options) parse(c *engine.Ctx, z *zset.ZSet, exists bool) bool {
 	return true
 }
 
-// circle reads the center and the radius of GEORADIUS or GEORADIUSBYMEMBER, and returns where the options begin.
+// parseCircle parses the center and radius of GEORADIUS or GEORADIUSBYMEMBER, and returns the index of the first
+// option.
 func (o *options) parseCircle(c *engine.Ctx, z *zset.ZSet, exists bool) (next int, ok bool) {
 	if !o.byMember {
 		if o.shape.Center, ok = point(c, 2); !ok {
@@ -135,7 +137,7 @@ func length(c *engine.Ctx, i int, errReply reply.Error) (float64, bool) {
 	return f, ok
 }
 
-// option reads the option at argument i, and returns how many words it has.
+// parseOption parses the option at argument i and returns the number of arguments that it consumed.
 func (o *options) parseOption(c *engine.Ctx, z *zset.ZSet, exists bool, i int) (consumed int, ok bool) {
 	left := len(c.Args) - 1 - i
 	switch {
@@ -171,7 +173,8 @@ func (o *options) parseOption(c *engine.Ctx, z *zset.ZSet, exists bool, i int) (
 	return 1, true
 }
 
-// area reads an option that says what GEOSEARCH covers. Of two centers or shapes the second must be of the same sort.
+// parseArea parses an option that sets the center or shape of a GEOSEARCH. A center or shape may be repeated only with
+// the same option.
 func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, left int) (consumed int, ok bool) {
 	byMember, box := o.byMember, o.shape.Box
 	switch {
@@ -193,7 +196,7 @@ func (o *options) parseArea(c *engine.Ctx, z *zset.ZSet, exists bool, i, left in
 	return 0, false
 }
 
-// check finds options that do not go together.
+// check returns the error for missing or incompatible options, if any.
 func (o *options) check(c *engine.Ctx) reply.Error {
 	switch with := o.withDist || o.withHash || o.withCoord; {
 	case with && o.store && o.isSearch:

@@ -11,21 +11,21 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// found is a member that a search has found.
+// match is a member found by a search.
 type match struct {
-	from, to int // of its name, in results.names
+	from, to int // range of the member's name in results.names
 	score    float64
-	distance float64 // metres
+	distance float64 // in meters
 	point    geohash.Point
 }
 
-// results are what a search has found.
+// results holds the matches of a search.
 type results struct {
 	names []byte
 	list  []match
 }
 
-// search is GEOSEARCH and its kin.
+// search implements GEOSEARCH and the GEORADIUS family.
 func search(c *engine.Ctx, o options) {
 	z, exists, ok := find(c)
 	if !ok || !o.parse(c, &z, exists) {
@@ -55,7 +55,8 @@ func search(c *engine.Ctx, o options) {
 	r.write(c, &o)
 }
 
-// collect finds all members that the shape covers; with ANY it ends once there are enough. false: it takes too long here.
+// collect finds all members inside the shape. With ANY, it stops once it has enough. It returns false if the search is
+// too slow for an event loop.
 func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 	visited := 0
 	ok = true
@@ -84,9 +85,9 @@ func (r *results) collect(c *engine.Ctx, z *zset.ZSet, o *options) (ok bool) {
 }
 
 const (
-	// lookEvery is after how many members collect looks whether it takes too long.
+	// costCheckInterval is the number of members after which collect checks whether the search is taking too long.
 	costCheckInterval = 1024
-	// metAsRead is how many elements are read in the time in which collect looks at one.
+	// candidateCost is the cost of testing one member, measured in element reads.
 	candidateCost = 16
 )
 
@@ -116,7 +117,7 @@ func (r *results) write(c *engine.Ctx, o *options) {
 	}
 }
 
-// writeEntries writes members and scores as steps carry them.
+// writeEntries writes the members and their scores in the binary form used between steps.
 func (r *results) writeEntries(c *engine.Ctx, o *options) {
 	c.Out.Array(2 * len(r.list))
 	var scratch [zset.ScoreBytes]byte
@@ -137,7 +138,7 @@ func writePoint(c *engine.Ctx, p geohash.Point) {
 	c.Out.Coordinate(p.Lat)
 }
 
-// writeDistance writes d with four digits after the point.
+// writeDistance writes d with four decimal places.
 func writeDistance(c *engine.Ctx, d float64) {
 	const digits = 4
 	n := int64(math.RoundToEven(d * 10000))

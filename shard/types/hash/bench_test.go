@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/slot"
 )
 
-// line splits a command line once, for runs that must not allocate.
+// byteArgs converts arguments to byte slices in advance, so that measured runs do not allocate.
 func byteArgs(words ...string) (args [][]byte) {
 	for _, w := range words {
 		args = append(args, []byte(w))
@@ -39,7 +39,7 @@ func TestExistingFieldsDoNotAllocate(t *testing.T) {
 	}
 }
 
-// bench runs commands on one engine without the harness's own work.
+// bench runs commands directly on an engine, bypassing the overhead of the harness.
 type bench struct {
 	h   *enginetest.Harness
 	req engine.Request
@@ -64,7 +64,7 @@ func (x *bench) run() {
 	x.h.Engine.Handle(&x.req)
 }
 
-// fill adds n fields of 64 bytes.
+// fill adds n fields with 64-byte values.
 func (x *bench) fill(n int) (fields [][]byte) {
 	args := byteArgs("HSET", "h", "", string(bytes.Repeat([]byte("v"), 64)))
 	for i := range n {
@@ -75,7 +75,7 @@ func (x *bench) fill(n int) (fields [][]byte) {
 	return fields
 }
 
-// scatter visits 2^20 fields in an order that caches do not foresee.
+// scatter permutes 2^20 field indexes to defeat hardware prefetching.
 func scatter(i int) int { return i * 0x9E3779B1 & (1<<20 - 1) }
 
 func BenchmarkHSetExisting(b *testing.B) {

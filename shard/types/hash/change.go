@@ -6,9 +6,9 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// The changes of a small hash: edit, then anything, then store.
+// A small hash is modified by calling edit, making the changes and then calling store.
 
-// pairOverhead is more than two elements of a pack take beside their text.
+// pairOverhead is an upper bound on the listpack overhead of a field and its value.
 const pairOverhead = 32
 
 func (h *Hash) edit() {
@@ -19,7 +19,7 @@ func (h *Hash) edit() {
 	h.pack = listpack.Init(h.ks.GrowPacked(nil, initialPackBytes))
 }
 
-// firstBytes is room for most hashes when they are made.
+// initialPackBytes is the initial capacity of a new hash's listpack, which is enough for most hashes.
 const initialPackBytes = 512
 
 func (h *Hash) store() {
@@ -47,7 +47,7 @@ func (h *Hash) setPacked(field, value []byte) (created bool) {
 	return false
 }
 
-// enlarge makes a table of the pack.
+// convertToDict converts the hash from a listpack to a table.
 func (h *Hash) convertToDict() {
 	d := keyspace.NewDict(h.ks, keyspace.Hash)
 	var f, v [num.MaxIntLen]byte
@@ -63,7 +63,7 @@ func (h *Hash) convertToDict() {
 	h.pack, h.dict = nil, d
 }
 
-// text returns the bytes of v; scratch holds an integer's digits.
+// text returns the bytes of v. An integer is formatted into scratch.
 func text(v Value, scratch *[num.MaxIntLen]byte) []byte {
 	if v.IsInt() {
 		return num.AppendInt(scratch[:0], v.Int)

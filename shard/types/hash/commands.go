@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{
 	{Spec: &hdelSpec, Run: hdel},
 	{Spec: &hexistsSpec, Run: hexists},
@@ -26,7 +26,7 @@ var Commands = []engine.Command{
 	{Spec: &fieldsSpec, Run: fieldsOf},
 }
 
-// find returns the key's hash. If the key holds another type it writes the error.
+// find returns the key's hash. If the key holds another type, it writes the error.
 func find(c *engine.Ctx) (h Hash, ok bool) {
 	r, ok := c.FindKind(keyspace.Hash)
 	if !ok {
@@ -35,7 +35,7 @@ func find(c *engine.Ctx) (h Hash, ok bool) {
 	return At(c.KS, &c.Key, r), true
 }
 
-// writeField replies with a field's value, or its absence.
+// writeField replies with a field's value, or with null if the field does not exist.
 func writeField(c *engine.Ctx, h *Hash, field []byte) {
 	if v, ok := h.Get(field); ok {
 		write(c, v)

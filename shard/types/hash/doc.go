@@ -1,8 +1,7 @@
-// Package hash holds the commands on hashes.
+// Package hash implements the hash commands.
 //
-// While it has few and short fields, a hash is a listpack of fields and values, in
-// the order in which they came, in the record of its key. Once it has outgrown
-// Redis's limits it is a keyspace.Dict for good. A Hash is how a command sees either
-// of them: its methods Set and Delete make all changes, which record how they are
-// undone, so the handlers never think of sagas.
+// A hash with few, short fields is a listpack of fields and values in insertion order, stored in its key's record. Once
+// it exceeds the configured limits, it is permanently converted to a keyspace.Dict. The Hash type gives commands one
+// view of both encodings. All changes go through its Set and Delete methods, which record undo information, so handlers
+// do not need to know about transactions.
 package hash

@@ -6,8 +6,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Fields (~hfields key field …) replies with each field's value or null, one after the
-// other and without a header; a key of another type has no fields.
+// FieldsStep is the name of the step "~hfields key field …", which replies with the value of each field, or null,
+// without an array header. A key of another type is treated as having no fields.
 const FieldsStep = "~hfields"
 
 var fieldsSpec = command.Spec{

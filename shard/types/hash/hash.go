@@ -7,21 +7,21 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Hash is the value of a hash key as a command sees it. It is good until the key is
-// changed by others. A key that is not there has a Hash without fields, whose first
-// field makes the key.
+// Hash is a command's view of a hash key. It is valid until the key is modified by other means. A missing key appears
+// as an empty Hash, and setting the first field creates the key.
 type Hash struct {
 	ks   *keyspace.Keyspace
 	key  *keyspace.Key
-	ref  data.Ref       // the key's record; 0: there is no key
-	pack listpack.Pack  // while small: field, value, field, value, ...; in the record
-	dict *keyspace.Dict // else
+	ref  data.Ref       // the key's record, or 0 if the key does not exist
+	pack listpack.Pack  // small encoding: alternating fields and values, stored in the record
+	dict *keyspace.Dict // large encoding
 }
 
-// Value is a field or a value: bytes, or an integer that a listpack keeps as one.
+// Value is a field name or a value. It is either bytes or an integer from a listpack.
 type Value = listpack.Value
 
-// At returns the hash in record r, or without a record the one that key may get.
+// At returns the hash stored in record r. If r is 0, it returns an empty hash that creates key when it is first written
+// to.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Hash {
 	h := Hash{ks: ks, key: key, ref: r}
 	if r == 0 {
@@ -35,7 +35,7 @@ func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Hash {
 	return h
 }
 
-// Exists tells whether there is a key.
+// Exists reports whether the key exists.
 func (h *Hash) Exists() bool { return h.ref != 0 }
 
 // Len returns the number of fields.
@@ -49,7 +49,7 @@ func (h *Hash) Len() int {
 	return h.pack.Len() / 2
 }
 
-// Get returns a field's value, a view that is valid until the next change.
+// Get returns a field's value. The result aliases the hash and is valid until the next modification.
 func (h *Hash) Get(field []byte) (v Value, ok bool) {
 	if h.dict != nil {
 		v.Str, ok = h.dict.Get(field)
@@ -62,7 +62,7 @@ func (h *Hash) Get(field []byte) (v Value, ok bool) {
 	return h.pack.Get(h.pack.Next(off)), true
 }
 
-// find returns the offset of a field in the pack, or None.
+// find returns the offset of a field in the listpack, or listpack.None.
 func (h *Hash) find(field []byte) int {
 	if h.pack == nil {
 		return listpack.None
@@ -70,14 +70,13 @@ func (h *Hash) find(field []byte) int {
 	return h.pack.Find(h.pack.First(), field, 1)
 }
 
-// Has tells whether the hash has the field.
+// Has reports whether the hash contains field.
 func (h *Hash) Has(field []byte) bool {
 	_, ok := h.Get(field)
 	return ok
 }
 
-// Each calls f with all fields and values until it says false. f must not
-// change the hash.
+// Each calls f with every field and value until f returns false. f must not modify the hash.
 func (h *Hash) Each(f func(field, value Value) bool) {
 	if h.dict != nil {
 		h.dict.Each(func(field, value []byte) bool { return f(Value{Str: field}, Value{Str: value}) })
@@ -96,8 +95,8 @@ func (h *Hash) Each(f func(field, value Value) bool) {
 	}
 }
 
-// Set gives fields their values, which follow them in pairs, and returns how many are
-// new. A hash that no longer fits the limits in cfg becomes a table.
+// Set stores the given field and value pairs and returns the number of new fields. A hash that exceeds the limits in
+// cfg is converted to a table.
 func (h *Hash) Set(cfg *engine.Config, pairs ...[]byte) (created int64) {
 	if h.dict == nil {
 		h.edit()
@@ -128,7 +127,7 @@ func (h *Hash) set(cfg *engine.Config, field, value []byte) (created bool) {
 	return created
 }
 
-// Delete removes fields and returns how many were there.
+// Delete removes fields and returns how many of them existed.
 func (h *Hash) Delete(fields ...[]byte) (deleted int64) {
 	if h.dict != nil {
 		for _, f := range fields {
@@ -155,7 +154,7 @@ func (h *Hash) Delete(fields ...[]byte) (deleted int64) {
 	return deleted
 }
 
-// record returns the field and value in a record of the table.
+// record returns the field and value stored in a record of the table.
 func (h *Hash) record(r data.Ref) (field, value Value) {
 	f, v := h.dict.Record(r)
 	return Value{Str: f}, Value{Str: v}

@@ -61,7 +61,7 @@ func TestDelete(t *testing.T) {
 	h.ExpectEvents("hdel h", "del h")
 	h.Expect("HLEN h", ":0")
 	if got := h.Snapshot(); got != "" {
-		t.Errorf("an empty hash stays: %s", got)
+		t.Errorf("empty hash was not deleted: %s", got)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestEncodings(t *testing.T) {
 	encoding("HINCRBY i a 912345", "hashtable")
 	encoding("HINCRBYFLOAT j a 1.00001", "hashtable")
 	encoding("HSET k a 1 b 2 c 3", "listpack")
-	h.Config.HashMaxEntries = 2 // a smaller limit holds from the next change on
+	h.Config.HashMaxEntries = 2 // a lower limit takes effect on the next write
 	encoding("HSET k a 2", "hashtable")
 }
 
@@ -162,11 +162,11 @@ func TestMemory(t *testing.T) {
 		h.Do(fmt.Sprintf("HDEL h f%d", i))
 	}
 	if used := h.Engine.KS.Arena.Used(); used != 0 {
-		t.Errorf("%d bytes stay in the arena", used)
+		t.Errorf("%d bytes leaked in the arena", used)
 	}
 }
 
-// TestRelease leaves only the record of the key.
+// TestRelease verifies that releasing a hash incrementally frees everything except the key's own record.
 func TestRelease(t *testing.T) {
 	h := newHarness(t)
 	for i := range 3000 {
@@ -175,10 +175,10 @@ func TestRelease(t *testing.T) {
 	o := h.Engine.KS.Object(h.Record("h"))
 	for i := 0; !o.Release(100); i++ {
 		if o.Len() != 3000-100*(i+1) {
-			t.Fatalf("%d fields left after %d pieces", o.Len(), i+1)
+			t.Fatalf("%d fields left after %d calls to Release", o.Len(), i+1)
 		}
 	}
 	if used := h.Engine.KS.Arena.Used(); used > 32 {
-		t.Errorf("%d bytes stay in the arena", used)
+		t.Errorf("%d bytes leaked in the arena", used)
 	}
 }

@@ -10,8 +10,8 @@ var hdelSpec = command.Spec{
 	Number:     99,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "Removes fields of a hash",
-	Complexity: "O(N), N the fields named",
+	Summary:    "Removes fields from a hash",
+	Complexity: "O(N), where N is the number of fields given",
 	Arity:      -3,
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatHash,
@@ -22,7 +22,7 @@ var hdelSpec = command.Spec{
 		{Name: "field", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes several fields."},
+		{Since: "2.4.0", What: "Takes multiple fields."},
 	},
 }
 

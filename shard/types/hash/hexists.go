@@ -10,7 +10,7 @@ var hexistsSpec = command.Spec{
 	Number:     101,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "Whether a hash has a field",
+	Summary:    "Reports whether a hash contains a field",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Fast,

@@ -10,7 +10,7 @@ var hgetSpec = command.Spec{
 	Number:     102,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "One field's value",
+	Summary:    "Returns the value of a hash field",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Fast,

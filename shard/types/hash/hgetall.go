@@ -11,8 +11,8 @@ var hgetallSpec = command.Spec{
 	Number:     103,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "All fields of a hash with their values",
-	Complexity: "O(N), N the fields of the hash",
+	Summary:    "Returns all fields of a hash with their values",
+	Complexity: "O(N), where N is the number of fields in the hash",
 	Arity:      2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatHash,
@@ -29,8 +29,8 @@ var hkeysSpec = command.Spec{
 	Number:     106,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "The names of a hash's fields",
-	Complexity: "O(N), N the fields of the hash",
+	Summary:    "Returns the field names of a hash",
+	Complexity: "O(N), where N is the number of fields in the hash",
 	Arity:      2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatHash,
@@ -47,8 +47,8 @@ var hvalsSpec = command.Spec{
 	Number:     115,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "The values of a hash",
-	Complexity: "O(N), N the fields of the hash",
+	Summary:    "Returns the values of all fields of a hash",
+	Complexity: "O(N), where N is the number of fields in the hash",
 	Arity:      2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatHash,
@@ -95,7 +95,7 @@ func writeFields(c *engine.Ctx, fields, values bool) {
 	h.Each(one)
 }
 
-// eachOf calls f with the fields of a part of a large hash.
+// eachInChunk calls f with the fields in one chunk of a large hash.
 func (h *Hash) eachInChunk(part *engine.Slice, f func(field, value Value) bool) {
 	next, done := h.dict.Table().Scan(h.ks.Arena, h.ks.Hasher(), part.From, part.MaxElements, func(r data.Ref) {
 		name, val := h.dict.Record(r)

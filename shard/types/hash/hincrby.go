@@ -12,7 +12,7 @@ var hincrbySpec = command.Spec{
 	Number:     104,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "Adds an integer to a field",
+	Summary:    "Adds an integer to the value of a hash field",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -53,8 +53,7 @@ func hincrby(c *engine.Ctx) {
 	c.Out.Int(sum)
 }
 
-// integer returns the integer that a field's value is the text of, 0 for a field
-// that is not there.
+// integer parses a field's value as an integer. A missing field counts as 0.
 func (h *Hash) integer(field []byte) (n int64, ok bool) {
 	v, found := h.Get(field)
 	switch {

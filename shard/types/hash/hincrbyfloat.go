@@ -12,7 +12,7 @@ var hincrbyfloatSpec = command.Spec{
 	Number:     105,
 	Group:      command.GroupHash,
 	Since:      "2.6.0",
-	Summary:    "Adds a floating-point number to a field",
+	Summary:    "Adds a floating-point number to the value of a hash field",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -50,7 +50,7 @@ func hincrbyfloat(c *engine.Ctx) {
 		c.Out.Error(errHashNotFloat)
 		return
 	}
-	var buf [64]byte // is enough for most
+	var buf [64]byte // enough for most results
 	sum, err := num.AddLong(buf[:0], &old, &delta)
 	if err != nil {
 		c.Out.Error(reply.ErrNaNOrInfinity)
@@ -61,8 +61,7 @@ func hincrbyfloat(c *engine.Ctx) {
 	c.Out.Bulk(sum)
 }
 
-// longDouble returns the number that a field's value is the text of, 0 for a
-// field that is not there.
+// longDouble parses a field's value as a long double. A missing field counts as 0.
 func (h *Hash) longDouble(field []byte) (d num.LongDouble, ok bool) {
 	v, found := h.Get(field)
 	switch {

@@ -10,7 +10,7 @@ var hlenSpec = command.Spec{
 	Number:     107,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "How many fields a hash has",
+	Summary:    "Returns the number of fields in a hash",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,

@@ -15,8 +15,8 @@ var hrandfieldSpec = command.Spec{
 	Number:     110,
 	Group:      command.GroupHash,
 	Since:      "6.2.0",
-	Summary:    "Random fields of a hash",
-	Complexity: "O(N), N the fields returned",
+	Summary:    "Returns random fields of a hash",
+	Complexity: "O(N), where N is the number of fields returned",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatHash,
@@ -81,13 +81,13 @@ func hrandfieldCount(c *engine.Ctx) {
 	}
 }
 
-// fieldWriter writes the fields of a reply, with their values if asked for.
+// fieldWriter writes the fields of a reply, optionally with their values.
 type fieldWriter struct {
 	c      *engine.Ctx
 	values bool
 }
 
-// header announces n fields: with values, n pairs in RESP3, else one flat array.
+// header writes the array header for n fields. With values, the reply is n pairs in RESP3 and one flat array in RESP2.
 func (w *fieldWriter) header(n int) {
 	if w.values && !w.c.Out.Resp3() {
 		n *= 2
@@ -105,8 +105,8 @@ func (w *fieldWriter) pair(field, value Value) {
 	}
 }
 
-// random returns a field and its value, each equally likely, drawn with the
-// methods of the engine's generator.
+// random returns a uniformly chosen field and its value. intn and next are the methods of the engine's random number
+// generator.
 func (h *Hash) random(intn func(int) int, next func() uint64) (field, value Value) {
 	if h.dict != nil {
 		return h.record(h.dict.Table().Random(next))
@@ -115,7 +115,7 @@ func (h *Hash) random(intn func(int) int, next func() uint64) (field, value Valu
 	return h.pack.Get(off), h.pack.Get(h.pack.Next(off))
 }
 
-// writeDraws writes n fields with repetition.
+// writeWithRepeats writes n random fields, which may repeat.
 func (h *Hash) writeWithRepeats(w *fieldWriter, n int64) {
 	l, ok := sample.Start(w.c, n)
 	if !ok {
@@ -130,12 +130,12 @@ func (h *Hash) writeWithRepeats(w *fieldWriter, n int64) {
 	}
 }
 
-// writeDistinct writes n different fields, fewer than there are.
+// writeDistinct writes n distinct random fields. n must be less than the size of the hash.
 func (h *Hash) writeDistinct(w *fieldWriter, n int) {
 	w.header(n)
 	if h.dict != nil && sample.PreferDraws(n, h.Len()) {
 		next := w.c.Rand.Uint64
-		drawn := make(map[data.Ref]bool, n) // asked only, never walked over
+		drawn := make(map[data.Ref]bool, n) // never iterated, so the result stays deterministic
 		for len(drawn) < n {
 			if r := h.dict.Table().Random(next); !drawn[r] {
 				drawn[r] = true

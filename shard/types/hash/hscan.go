@@ -13,8 +13,8 @@ var hscanSpec = command.Spec{
 	Number:     111,
 	Group:      command.GroupHash,
 	Since:      "2.8.0",
-	Summary:    "Walks over a hash in small steps",
-	Complexity: "O(1) a call, O(N) for the whole walk, N the fields",
+	Summary:    "Iterates incrementally over the fields of a hash",
+	Complexity: "O(1) per call and O(N) for a full iteration, where N is the number of fields",
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatHash,
@@ -59,7 +59,7 @@ func hscan(c *engine.Ctx) {
 	}
 }
 
-// scanPack replies with all matching fields of a pack.
+// scanPack replies with all matching fields of a listpack-encoded hash.
 func (h *Hash) scanPack(c *engine.Ctx, o *scan.Options) {
 	var found []Value
 	var scratch [num.MaxIntLen]byte

@@ -11,8 +11,8 @@ var hsetSpec = command.Spec{
 	Number:     112,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "Sets fields of a hash, and counts the new ones",
-	Complexity: "O(1) a field, so O(N) for N of them",
+	Summary:    "Sets hash fields and returns the number of new fields",
+	Complexity: "O(N), where N is the number of fields given",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatHash,
@@ -26,7 +26,7 @@ var hsetSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Takes several fields and values."},
+		{Since: "4.0.0", What: "Takes multiple field and value pairs."},
 	},
 }
 
@@ -35,8 +35,8 @@ var hmsetSpec = command.Spec{
 	Number:     109,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "Sets fields of a hash",
-	Complexity: "O(N), N the fields named",
+	Summary:    "Sets multiple hash fields",
+	Complexity: "O(N), where N is the number of fields given",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatHash,
@@ -50,7 +50,7 @@ var hmsetSpec = command.Spec{
 		}},
 	},
 	Deprecated: "4.0.0",
-	ReplacedBy: "`HSET`, which takes several fields",
+	ReplacedBy: "`HSET`, which takes multiple fields",
 }
 
 func hset(c *engine.Ctx) {
@@ -65,8 +65,8 @@ func hmset(c *engine.Ctx) {
 	}
 }
 
-// setFields sets all fields given and returns how many were new, or writes the
-// error.
+// setFields sets the fields given in the arguments and returns the number of new fields. On failure it writes the error
+// reply.
 func setFields(c *engine.Ctx) (created int64, ok bool) {
 	if len(c.Args)%2 != 0 {
 		c.Out.Error(reply.WrongArity(c.Name))

@@ -10,7 +10,7 @@ var hsetnxSpec = command.Spec{
 	Number:     113,
 	Group:      command.GroupHash,
 	Since:      "2.0.0",
-	Summary:    "Sets a field that is not there yet",
+	Summary:    "Sets a hash field unless it already exists",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.Write | command.DenyOOM | command.Fast,

@@ -10,7 +10,7 @@ var hstrlenSpec = command.Spec{
 	Number:     114,
 	Group:      command.GroupHash,
 	Since:      "3.2.0",
-	Summary:    "The length of a field's value",
+	Summary:    "Returns the length of a hash field's value",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.ReadOnly | command.Fast,

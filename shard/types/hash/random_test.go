@@ -64,7 +64,7 @@ func TestRandomFieldIsFair(t *testing.T) {
 				distinct := map[string]bool{}
 				for i := 0; i < len(values); i += 2 {
 					if "f"+values[i+1] != values[i] {
-						t.Fatalf("field %s with value %s", values[i], values[i+1])
+						t.Fatalf("field %s has wrong value %s", values[i], values[i+1])
 					}
 					distinct[values[i]] = true
 					seen[values[i]]++
@@ -73,14 +73,14 @@ func TestRandomFieldIsFair(t *testing.T) {
 					t.Fatalf("%d distinct fields of %d, want %d", len(distinct), n, count)
 				}
 			}
-			// A field is there count/n of the time; the seed is fixed.
+			// Each field should appear in count/n of the rounds. The seed is fixed, so the test is deterministic.
 			for f, times := range seen {
 				if mean := rounds * count / n; times > 3*mean+10 {
-					t.Errorf("%s of %d was chosen %d times of about %d", f, n, times, mean)
+					t.Errorf("%s of %d fields was chosen %d times, want about %d", f, n, times, mean)
 				}
 			}
 			if len(seen) != n && rounds*count/n > 20 {
-				t.Errorf("%d of %d fields were ever chosen by count %d", len(seen), n, count)
+				t.Errorf("only %d of %d fields were ever chosen with count %d", len(seen), n, count)
 			}
 		}
 	}
@@ -119,7 +119,7 @@ func TestScanTable(t *testing.T) {
 			if calls++; cursor == "0" || calls > 4*n {
 				break
 			}
-			if calls == 3 { // what is there all the time is met, whatever comes and goes
+			if calls == 3 { // fields present throughout must be returned despite other changes
 				for i := range n {
 					h.Do(fmt.Sprintf("HSET h x%d 1", i))
 				}
@@ -131,17 +131,17 @@ func TestScanTable(t *testing.T) {
 		}
 		for i := range n {
 			if seen[fmt.Sprint("f", i)] != fmt.Sprint(i) {
-				t.Fatalf("%q: field f%d was not met in %d calls", options, i, calls)
+				t.Fatalf("%q: field f%d was not returned in %d calls", options, i, calls)
 			}
 		}
 	}
 	if got := h.Do("HSCAN h 274877906944"); got != "*2 $1 0 *0" {
-		t.Errorf("past the end: %s", got)
+		t.Errorf("cursor past the end returned %s", got)
 	}
 }
 
-// Applications make pages with COUNT (BullMQ does, of a job's children): as
-// in Redis, a call on a table must not bring many more than were asked for.
+// TestScanHonorsCount verifies that, as in Redis, HSCAN on a hash table does not return many more fields than COUNT.
+// Applications paginate with COUNT. BullMQ, for example, does so for the children of a job.
 func TestScanHonorsCount(t *testing.T) {
 	for _, c := range []struct{ fields, count int }{{72, 50}, {65, 50}, {72, 1}, {3000, 10}, {3000, 50}, {3000, 1100}} {
 		h := newHarness(t)

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// contents describes a hash: in order for a listpack, its pairs.
+// contents returns the field-value pairs of a hash and, for a listpack, the order of its fields.
 func contents(h hash.Hash, encoding string) (ordered []string, pairs map[string]string) {
 	pairs = map[string]string{}
 	h.Each(func(f, v hash.Value) bool {
@@ -23,7 +23,7 @@ func contents(h hash.Hash, encoding string) (ordered []string, pairs map[string]
 	return ordered, pairs
 }
 
-// state describes all that the harness holds.
+// state describes the entire keyspace of the harness.
 func state(h *enginetest.Harness) string {
 	s := h.Snapshot() + "\n"
 	for _, key := range []string{"h", "k"} {
@@ -93,7 +93,7 @@ func TestRollbackProperty(t *testing.T) {
 			h.Engine.KS.Collect(1000)
 		}
 		if got := h.Engine.KS.Arena.Used(); got != 0 {
-			rt.Fatalf("%d bytes in the arena without keys", got)
+			rt.Fatalf("%d bytes leaked in the arena after flush", got)
 		}
 	})
 }

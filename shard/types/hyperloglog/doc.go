@@ -1,3 +1,3 @@
-// Package hyperloglog holds the commands that count different elements. Their sketches are strings, see package hll;
-// those of several keys are programs of the coordinator.
+// Package hyperloglog implements the single-key HyperLogLog commands. A sketch is stored as a string; see package hll.
+// The commands that take several keys are in package programs.
 package hyperloglog

@@ -8,7 +8,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{
 	{Spec: &pfaddSpec, Run: pfadd},
 	{Spec: &pfdebugSpec, Run: pfdebug},
@@ -17,14 +17,14 @@ var Commands = []engine.Command{
 	{Spec: &mergeStepSpec, Run: merge},
 }
 
-// Errors of strings that are no sketches, or damaged ones.
+// Error replies for strings that are not sketches, or are corrupt ones.
 const (
 	ErrNotSketch reply.Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
 	ErrCorrupted reply.Error = "INVALIDOBJ Corrupted HLL object detected"
 )
 
-// find returns the key's sketch and its record, 0 if there is no key. ok is false, and the error written, if the key holds
-// something else.
+// find returns the key's sketch and its record, which is 0 if the key does not exist. If the key holds anything else,
+// it writes the error and ok is false.
 func find(c *engine.Ctx) (h []byte, r data.Ref, ok bool) {
 	r, ok = c.FindString()
 	if !ok || r == 0 {
@@ -34,14 +34,14 @@ func find(c *engine.Ctx) (h []byte, r data.Ref, ok bool) {
 		c.Out.Error(ErrNotSketch)
 		return nil, 0, false
 	}
-	if !c.KS.IsEdited(r) { // as in Redis, which keeps it for changes in place from now on
+	if !c.KS.IsEdited(r) { // like Redis, switch to the raw encoding for in-place updates
 		h = c.KS.EditString(&c.Key, r, 0, 1)
 		r = c.KS.Peek(&c.Key)
 	}
 	return h, r, true
 }
 
-// put makes h the value of the key, whose present record is r (0: none), and keeps its expiry.
+// put stores h at the key and preserves its expiry. r is the key's current record, or 0.
 func put(c *engine.Ctx, r data.Ref, h []byte) {
 	expiry := int64(0)
 	if r != 0 {

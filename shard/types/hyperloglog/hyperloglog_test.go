@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestUndo: whatever a saga has done to sketches, sparse, dense or damaged, can be undone, byte by byte.
+// TestRollback verifies that rollback restores sparse, dense and corrupt sketches byte for byte.
 func TestRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := enginetest.New(t, slices.Concat(hyperloglog.Commands, str.Commands))
@@ -41,7 +41,7 @@ func TestRollback(t *testing.T) {
 		run("undone")
 		h.Engine.KS.Rollback(h.Journal)
 		if now := h.Snapshot(); now != was {
-			rt.Fatalf("after the undo\n%s\nbefore\n%s", now, was)
+			rt.Fatalf("after rollback\n%s\nbefore\n%s", now, was)
 		}
 	})
 }

@@ -12,8 +12,8 @@ var pfaddSpec = command.Spec{
 	Number:     360,
 	Group:      command.GroupHyperLogLog,
 	Since:      "2.8.9",
-	Summary:    "Counts elements in a HyperLogLog, each once",
-	Complexity: "O(1) an element",
+	Summary:    "Adds elements to a HyperLogLog",
+	Complexity: "O(1) per element",
 	Arity:      -2,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatHyperLogLog,
@@ -45,7 +45,7 @@ func pfadd(c *engine.Ctx) {
 	c.Out.Int(1)
 }
 
-// addInPlace changes a few bytes of a dense sketch.
+// addInPlace adds the elements to a dense sketch, modifying only the affected bytes.
 func addInPlace(c *engine.Ctx, h []byte, r data.Ref) (changed bool) {
 	for _, element := range c.Args[2:] {
 		index, value := hll.RegisterFor(element)
@@ -68,8 +68,8 @@ func addInPlace(c *engine.Ctx, h []byte, r data.Ref) (changed bool) {
 	return changed
 }
 
-// addToCopy makes a new string of a sparse sketch, if that changes or is not there yet. ok is false, and nothing has
-// changed, if it is damaged.
+// addToCopy adds the elements to a copy of a sparse sketch, and stores the copy if it changed or the key is new. If the
+// sketch is corrupt, nothing changes and ok is false.
 func addToCopy(c *engine.Ctx, h []byte, r data.Ref) (changed, ok bool) {
 	e := hll.Edit{Bytes: h, SparseLimit: c.Cfg.HLLSparseMax, Scratch: c.KS.GrowPacked(nil, 2*len(h))}
 	if r == 0 {

@@ -13,7 +13,7 @@ var pfdebugSpec = command.Spec{
 	Number:     362,
 	Group:      command.GroupHyperLogLog,
 	Since:      "2.8.9",
-	Summary:    "What a HyperLogLog consists of (GETREG, DECODE, ENCODING), and makes it a dense one (TODENSE)",
+	Summary:    "Inspects a HyperLogLog (GETREG, DECODE, ENCODING) or converts it to the dense encoding (TODENSE)",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write | command.DenyOOM | command.Admin,
@@ -69,14 +69,14 @@ func pfdebug(c *engine.Ctx) {
 
 func writeRegisters(c *engine.Ctx, h []byte) {
 	n := hll.Registers{}
-	_ = n.Add(h) // a dense sketch is never damaged
+	_ = n.Add(h) // cannot fail for a dense sketch
 	c.Out.Array(len(n.Values))
 	for _, v := range n.Values {
 		c.Out.Int(int64(v))
 	}
 }
 
-// makeDense makes the key's sketch dense, or writes the error.
+// makeDense converts the key's sketch to the dense encoding. On failure it writes the error reply.
 func makeDense(c *engine.Ctx, h []byte, r data.Ref) ([]byte, bool) {
 	if hll.IsDense(h) {
 		return h, true

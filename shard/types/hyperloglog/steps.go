@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// ~pfcount is PFCOUNT of one key. It writes, as the sketch keeps its count.
+// ~pfcount implements PFCOUNT for one key. It is a write, because it caches the count in the sketch.
 var countStepSpec = command.Spec{
 	Name: "~pfcount", Number: 364, Group: command.GroupHyperLogLog, Arity: 2,
 	Flags: command.Write | command.Internal,
@@ -15,7 +15,7 @@ var countStepSpec = command.Spec{
 }
 
 func count(c *engine.Ctx) {
-	c.KS.CountLookups = true // for the client it is a read
+	c.KS.CountLookups = true // from the client's point of view this is a read
 	h, r, ok := find(c)
 	if !ok {
 		return
@@ -32,12 +32,12 @@ func count(c *engine.Ctx) {
 			return
 		}
 		hll.SetCachedCount(c.KS.EditString(&c.Key, r, hll.CacheFrom, hll.CacheTo), n)
-		c.Changed(0, "") // for WATCH; there is no event
+		c.Changed(0, "") // invalidates WATCH without emitting an event
 	}
 	c.Out.Int(n)
 }
 
-// ~pfmerge adds a sketch, argument 2, to the key's. Both are valid.
+// ~pfmerge merges the sketch in argument 2 into the key's sketch. Both have already been validated.
 var mergeStepSpec = command.Spec{
 	Name: "~pfmerge", Number: 365, Group: command.GroupHyperLogLog, Arity: 3,
 	Flags: command.Write | command.DenyOOM | command.Internal,

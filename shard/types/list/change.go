@@ -9,27 +9,25 @@ import (
 )
 
 const (
-	// maxPack is the size in bytes up to which a list stands in its key's record: most
-	// blocks of the arena that are large enough for it have room for the key too, and to
-	// push at its front moves no more.
+	// maxPack is the size in bytes up to which a list is stored in its key's record. It leaves space for most keys in
+	// the arena's largest block, and bounds the bytes moved by a push at the head.
 	maxPack = 3800
-	// overhead is more than an element takes in a pack beside its text.
+	// overhead is an upper bound on the listpack overhead of one element.
 	overhead = 10
 )
 
-// admits tells whether n more elements, of so many bytes together, leave the list short
-// enough for its record.
+// fitsPack reports whether the list can stay in its record after adding n elements with the given total size.
 func (l *List) fitsPack(cfg *engine.Config, n, bytes int) bool {
 	return FitsPack(cfg, l.pack, n, bytes)
 }
 
-// Admits tells whether a list that is this pack may get n more elements, of so many bytes together, and still be
-// one.
+// FitsPack reports whether the list encoded as p can remain a listpack after adding n elements with the given total
+// size.
 func FitsPack(cfg *engine.Config, p listpack.Pack, n, bytes int) bool {
 	return len(p)+bytes+n*overhead <= maxPack && !quicklist.ExceedsPlainThreshold(bytes) && (cfg.ListMaxSize < 0 || p.Len()+n <= cfg.ListMaxSize)
 }
 
-// Push puts vals at an end, one after the other.
+// Push pushes vals onto the given end, in order.
 func (l *List) Push(cfg *engine.Config, at end, vals ...[]byte) {
 	if l.long == nil {
 		bytes := 0
@@ -59,7 +57,7 @@ func (l *List) pushPacked(at end, vals [][]byte) {
 	l.store()
 }
 
-// edit begins a change of the pack, which ends with store.
+// edit prepares the listpack for modification. It must be followed by store.
 func (l *List) edit() {
 	if l.ref != 0 {
 		l.pack = l.ks.EditPacked(l.key, l.ref)
@@ -77,7 +75,7 @@ func (l *List) store() {
 	l.pack = l.ks.Arena.Val(l.ref)
 }
 
-// enlarge makes a long list of a short one.
+// convertToLong converts the list from a listpack to a Long.
 func (l *List) convertToLong(cfg *engine.Config) {
 	long := New(cfg.ListMaxSize)
 	var digits [num.MaxIntLen]byte
@@ -90,7 +88,7 @@ func (l *List) convertToLong(cfg *engine.Config) {
 	}
 	long.charge(l.ks)
 	if l.ref != 0 {
-		l.ks.EditPacked(l.key, l.ref) // so that it can be undone
+		l.ks.EditPacked(l.key, l.ref) // records the old value for undo
 		l.ref = l.ks.ConvertToObject(l.key, l.ref, long)
 	} else {
 		l.ref = l.ks.PutObject(l.key, 0, long, 0)
@@ -98,7 +96,7 @@ func (l *List) convertToLong(cfg *engine.Config) {
 	l.pack, l.long = nil, long
 }
 
-// Drop takes n elements, at most Len, off an end.
+// Drop removes n elements from the given end. n must not exceed Len.
 func (l *List) Drop(at end, n int) {
 	switch {
 	case n == 0:
@@ -115,7 +113,7 @@ func (l *List) Drop(at end, n int) {
 	}
 }
 
-// Set replaces element i, from the end if negative, and tells whether it exists.
+// Set replaces element i and reports whether it exists. A negative i counts from the end.
 func (l *List) Set(cfg *engine.Config, i int, val []byte) bool {
 	if l.long == nil {
 		off := l.pack.Seek(i)
@@ -135,8 +133,7 @@ func (l *List) Set(cfg *engine.Config, i int, val []byte) bool {
 	return l.long.Set(l.ks, i, val)
 }
 
-// Insert puts val before or behind the first element that equals pivot, and
-// tells whether there is one.
+// Insert inserts val before or after the first element equal to pivot, and reports whether there is such an element.
 func (l *List) Insert(cfg *engine.Config, pivot, val []byte, after bool) bool {
 	if l.long == nil {
 		off := l.pack.Find(l.pack.First(), pivot, 0)
@@ -160,8 +157,8 @@ func (l *List) Insert(cfg *engine.Config, pivot, val []byte, after bool) bool {
 	return l.long.Insert(l.ks, pivot, val, after)
 }
 
-// Remove takes out the elements that equal val: the limit of them that are
-// nearest to an end, or all if limit is not positive. It returns how many.
+// Remove removes up to limit elements equal to val, starting at the given end, and returns the number removed. If limit
+// is not positive, it removes all of them.
 func (l *List) Remove(val []byte, from end, limit int64) (removed int64) {
 	if l.long != nil {
 		return l.long.Remove(l.ks, val, from, limit)

@@ -5,14 +5,14 @@ import (
 	"github.com/troupedb/troupe/shard/data/quicklist"
 )
 
-// cursor is at an element of a list, or at none. A change of the list ends its use.
+// cursor points to an element of a list in either encoding. Any modification of the list invalidates it.
 type cursor struct {
-	pack listpack.Pack // of a short list, else nil
+	pack listpack.Pack // nil for a long list
 	off  int
 	long quicklist.Cursor
 }
 
-// at returns a cursor at element i, from the end if negative.
+// at returns a cursor at element i. A negative i counts from the end.
 func (l *List) at(i int) cursor {
 	if l.long != nil {
 		return cursor{long: l.long.items.Index(i)}
@@ -20,7 +20,7 @@ func (l *List) at(i int) cursor {
 	return cursor{pack: l.pack, off: l.pack.Seek(i)}
 }
 
-// from returns a cursor at the outermost element of an end.
+// cursorFrom returns a cursor at the element at the given end.
 func (l *List) cursorFrom(at end) cursor {
 	switch {
 	case l.long != nil:
@@ -31,7 +31,7 @@ func (l *List) cursorFrom(at end) cursor {
 	return cursor{pack: l.pack, off: l.pack.Last()}
 }
 
-// Valid tells whether the cursor is at an element, as the methods below need it.
+// Valid reports whether the cursor points to an element. All other methods require a valid cursor.
 func (c *cursor) Valid() bool {
 	if c.pack != nil {
 		return c.off != listpack.None
@@ -47,7 +47,7 @@ func (c *cursor) Value() listpack.Value {
 	return c.long.Value()
 }
 
-// Next moves to the following element.
+// Next moves to the next element.
 func (c *cursor) Next() {
 	if c.pack != nil {
 		c.off = c.pack.Next(c.off)
@@ -56,7 +56,7 @@ func (c *cursor) Next() {
 	c.long.Next()
 }
 
-// Prev moves to the element before.
+// Prev moves to the previous element.
 func (c *cursor) Prev() {
 	if c.pack != nil {
 		c.off = c.pack.Prev(c.off)
@@ -65,7 +65,7 @@ func (c *cursor) Prev() {
 	c.long.Prev()
 }
 
-// from returns a cursor at the outermost element of an end.
+// cursorFrom returns a cursor at the element at the given end.
 func (l *Long) cursorFrom(at end) quicklist.Cursor {
 	if at == left {
 		return l.items.Front()
@@ -73,7 +73,7 @@ func (l *Long) cursorFrom(at end) quicklist.Cursor {
 	return l.items.Back()
 }
 
-// walk calls f with the n elements, at most Len, next to an end, from there on.
+// walk calls f with n elements, moving inward from the given end. n must not exceed Len.
 func (l *List) walk(at end, n int, f func(listpack.Value)) {
 	for c := l.cursorFrom(at); n > 0; n-- {
 		f(c.Value())
@@ -81,7 +81,7 @@ func (l *List) walk(at end, n int, f func(listpack.Value)) {
 	}
 }
 
-// step moves c away from the end it started at.
+// step moves c one element away from the end at which it started.
 func (c *cursor) step(origin end) {
 	if origin == left {
 		c.Next()
@@ -90,7 +90,7 @@ func (c *cursor) step(origin end) {
 	c.Prev()
 }
 
-// step moves c away from the end it started at.
+// step moves c one element away from the end at which it started.
 func step(c *quicklist.Cursor, origin end) {
 	if origin == left {
 		c.Next()

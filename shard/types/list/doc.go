@@ -1,9 +1,8 @@
-// Package list holds the commands on lists. A List is a quicklist, whatever its
-// size, as in Redis 7.0; its own methods change it and record how each change is
-// undone, so that no handler has to.
+// Package list implements the list commands. A short list is a listpack in its key's record, and a longer one is a
+// Long, which wraps a quicklist. The List type gives commands one view of both encodings. Its methods make all changes
+// and record undo information, so handlers do not have to.
 //
-// An emptied list is no list: the handler that would take the last elements
-// removes the key instead, elements and all, and the keyspace frees them when it
-// suits. So removing a long list is as cheap as removing a short one, and an
-// undone saga finds it whole.
+// An empty list does not exist. A handler that would remove the last elements deletes the key instead, with the
+// elements still in it, and the keyspace frees them later. Deleting a long list is therefore as cheap as deleting a
+// short one, and a transaction that rolls back finds the list intact.
 package list

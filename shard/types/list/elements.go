@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// WriteElements appends at most n elements from place at on, which are there, until they
-// have limit bytes, and returns how many. With down, places are counted from the end.
+// WriteElements writes up to n elements starting at index at, and returns the number written. It stops early once it
+// has written limit bytes. The n elements must exist. With reverse, indexes count from the end.
 func (l *List) WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) (written int) {
 	origin, from := left, len(w.Buf)
 	if reverse {
@@ -21,12 +21,12 @@ func (l *List) WriteElements(w *reply.Writer, at, n int, reverse bool, limit int
 	return written
 }
 
-// Steps of SORT's STORE.
+// Names of the steps behind the STORE option of SORT.
 const (
-	// Store (~lstore key elements event) makes the key a list of these elements, or
-	// deletes it if there are none. There is no reply.
+	// StoreStep (~lstore key elements event) replaces the key with a list of the given elements, or deletes it if there
+	// are none. It writes no reply.
 	StoreStep = "~lstore"
-	// Extend (~lextend key elements) puts more of them behind the last.
+	// ExtendStep (~lextend key elements) appends more elements to that list.
 	ExtendStep = "~lextend"
 )
 
@@ -57,7 +57,7 @@ func store(c *engine.Ctx) {
 	}
 }
 
-// extend adds to a list that the same saga has stored, so that nobody has seen it.
+// extend appends to a list that the same saga stored, and that no other client has seen yet.
 func extend(c *engine.Ctx) {
 	if l, _, ok := find(c); ok {
 		l.Push(c.Cfg, right, argbuf.Packed(c.Args[2]).Args()...)

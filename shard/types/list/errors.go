@@ -2,7 +2,7 @@ package list
 
 import "github.com/troupedb/troupe/shard/reply"
 
-// The error texts of Redis that only commands on lists answer with.
+// Redis error replies specific to the list commands.
 const (
 	errNotPositive reply.Error = "ERR value is out of range, must be positive"
 	errPosCount    reply.Error = "ERR COUNT can't be negative"

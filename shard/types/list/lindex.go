@@ -10,8 +10,8 @@ var lindexSpec = command.Spec{
 	Number:     122,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "The element at a place in a list",
-	Complexity: "O(N), N the elements on the way there; O(1) at both ends",
+	Summary:    "Returns the element at an index in a list",
+	Complexity: "O(N), where N is the number of elements traversed; O(1) at either end",
 	Arity:      3,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatList,
@@ -28,7 +28,7 @@ func lindex(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	if r == 0 { // before the index is looked at, as in Redis
+	if r == 0 { // as in Redis, this is checked before the index is parsed
 		c.Out.Null()
 		return
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{
 	{Spec: &lindexSpec, Run: lindex},
 	{Spec: &linsertSpec, Run: linsert},
@@ -41,7 +41,7 @@ const (
 	right end = true
 )
 
-// endOf reads the words LEFT and RIGHT of internal commands, which are right.
+// parseEnd parses the LEFT or RIGHT argument of an internal step, which is always valid.
 func parseEnd(word []byte) end { return end(word[0] == 'R') }
 
 func (e end) pushEvent() string {
@@ -58,21 +58,21 @@ func (e end) popEvent() string {
 	return "rpop"
 }
 
-// List is the value of a list key as a command sees it. It is good until the key is
-// changed by others. A key that is not there has a List without elements, and gets its
-// value with the first Push.
+// List is a command's view of a list key. It is valid until the key is modified by other means. A missing key appears
+// as an empty List, and the first Push creates the key.
 type List struct {
 	ks   *keyspace.Keyspace
 	key  *keyspace.Key
-	ref  data.Ref      // the key's record; 0: there is no key
-	pack listpack.Pack // while it is short; in the record
-	long *Long         // else
+	ref  data.Ref      // the key's record, or 0 if the key does not exist
+	pack listpack.Pack // small encoding, stored in the record
+	long *Long         // set once the list has outgrown the listpack
 }
 
-// empty is the pack of all keys that are not there. It is never written to.
+// empty is the listpack shared by all missing keys. It is never modified.
 var empty = listpack.New()
 
-// At returns the list in record r, or without a record the one that key may get.
+// At returns the list stored in record r. If r is 0, it returns an empty list that creates key when it is first written
+// to.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) List {
 	l := List{ks: ks, key: key, ref: r, pack: empty}
 	if r == 0 {
@@ -86,8 +86,8 @@ func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) List {
 	return l
 }
 
-// find returns the list at the key, or writes the error that it is of another type;
-// there is no key if r is 0.
+// find returns the key's list and its record, which is 0 if the key does not exist. If the key holds another type, it
+// writes the error.
 func find(c *engine.Ctx) (l List, r data.Ref, ok bool) {
 	if r, ok = c.FindKind(keyspace.List); !ok {
 		return l, 0, false
@@ -103,7 +103,7 @@ func (l *List) Len() int {
 	return l.pack.Len()
 }
 
-// needle is a text to compare elements with, and the integer it stands for.
+// needle is a value to search for, together with its integer form if it has one.
 type needle struct {
 	text  []byte
 	n     int64

@@ -38,8 +38,7 @@ func TestPushPop(t *testing.T) {
 	h.ExpectEvents()
 }
 
-// Every command that changes a list notifies as Redis does, and not if it
-// changed nothing.
+// TestEvents verifies that list commands emit the same keyspace events as in Redis, including when they change nothing.
 func TestEvents(t *testing.T) {
 	h := enginetest.New(t, Commands)
 	h.Do("RPUSH l a b a c a")
@@ -105,7 +104,7 @@ func TestPos(t *testing.T) {
 	}
 }
 
-// What LREM removed from among others comes back to the same places.
+// TestRollbackOfRemoval verifies that rollback restores the elements removed by LREM to their original positions.
 func TestRollbackOfRemoval(t *testing.T) {
 	for _, count := range []string{"0", "2", "3", "-2", "-3"} {
 		h := enginetest.New(t, Commands)
@@ -121,8 +120,8 @@ func TestRollbackOfRemoval(t *testing.T) {
 	}
 }
 
-// A blocked client gets an element once, with the events of a pop; one that is
-// claimed elsewhere leaves the list as it was.
+// TestServesWaiters verifies that each blocked client is served once, and that a waiter that was already claimed
+// elsewhere does not consume an element.
 func TestServesWaiters(t *testing.T) {
 	h := enginetest.New(t, Commands)
 	var got []string
@@ -145,17 +144,17 @@ func TestServesWaiters(t *testing.T) {
 		t.Errorf("served %q", got)
 	}
 	if n := h.Engine.Waiting(); n != 0 {
-		t.Errorf("%d keys still awaited", n)
+		t.Errorf("%d keys still have waiters", n)
 	}
 	wait(true)
 	h.Do("~lrotate l LEFT LEFT")
 	if len(got) != 3 {
-		t.Error("an element that comes back by rotation serves nobody")
+		t.Error("rotating the list did not serve the waiter")
 	}
 }
 
-// Lists of other fills and of elements of all sizes stay the same through an
-// image, and the copy has no part of it.
+// TestImage verifies that lists with various fill settings and element sizes round-trip through an image, and that the
+// copy does not alias the image.
 func TestImage(t *testing.T) {
 	makers := &keyspace.Makers{keyspace.List: Maker()}
 	for _, fill := range []int{-5, -2, -1, 1, 3, 128} {
@@ -185,7 +184,7 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// list-max-listpack-size reaches the list.
+// TestFill verifies that list-max-listpack-size takes effect.
 func TestFill(t *testing.T) {
 	h := enginetest.New(t, Commands)
 	mem := func(key string) int64 {
@@ -204,7 +203,7 @@ func TestFill(t *testing.T) {
 
 func TestMemBytesCoversStruct(t *testing.T) {
 	if got, want := int64(unsafe.Sizeof(Long{})), New(-2).MemBytes(); got > want {
-		t.Errorf("a Long has %d bytes, MemBytes counts %d", got, want)
+		t.Errorf("Long is %d bytes, but MemBytes reports %d", got, want)
 	}
 }
 
@@ -236,12 +235,12 @@ func testNoAllocation(t *testing.T, h *enginetest.Harness, element []byte) {
 			}
 		}
 		if n := testing.AllocsPerRun(200, func() { h.Raw(args) }); n != 0 {
-			t.Errorf("%s of %s allocates %v times", line, h.Do("LLEN l"), n)
+			t.Errorf("%s on a list of length %s allocates %v times", line, h.Do("LLEN l"), n)
 		}
 	}
 }
 
-// run hands a command to the engine without the harness's own work.
+// run passes a request directly to the engine, bypassing the overhead of the harness.
 func run(h *enginetest.Harness, r *engine.Request) {
 	r.Out.Buf = r.Out.Buf[:0]
 	h.Engine.Handle(r)

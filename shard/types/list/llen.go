@@ -10,7 +10,7 @@ var llenSpec = command.Spec{
 	Number:     124,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "The length of a list",
+	Summary:    "Returns the number of elements in a list",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,

@@ -7,8 +7,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Long is a list that is too long for its key's record. Methods that take a keyspace
-// report to it what they do.
+// Long is a list that is too large for its key's record. Methods that take a keyspace report their changes to it.
 type Long struct {
 	keyspace.Link
 	items quicklist.List
@@ -16,7 +15,7 @@ type Long struct {
 
 var _ keyspace.ListObject = (*Long)(nil)
 
-// New returns an empty list; fill is list-max-listpack-size.
+// New returns an empty list. fill is the value of list-max-listpack-size.
 func New(fill int) *Long { return &Long{items: *quicklist.New(fill)} }
 
 // Kind implements keyspace.Object.
@@ -33,14 +32,13 @@ func (l *Long) MemBytes() int64 {
 	return int64(unsafe.Sizeof(*l)-unsafe.Sizeof(l.items)) + int64(l.items.MemBytes())
 }
 
-// charge reports the size of the list to its keyspace. Every method that changes the list ends with it.
+// charge reports the list's memory usage to its keyspace. Every method that modifies the list calls it last.
 func (l *Long) charge(ks *keyspace.Keyspace) { ks.SetHeapBytes(&l.Link, l.MemBytes()) }
 
-// Release implements keyspace.Object. Nothing of a long list is in the arena: it goes
-// with the last pointer to it.
+// Release implements keyspace.Object. A long list has nothing in the arena, so the garbage collector frees all of it.
 func (*Long) Release(int) bool { return true }
 
-// Push puts vals at an end, one after the other.
+// Push pushes vals onto the given end, in order.
 func (l *Long) Push(ks *keyspace.Keyspace, at end, vals ...[]byte) {
 	for _, v := range vals {
 		if at == left {
@@ -54,7 +52,7 @@ func (l *Long) Push(ks *keyspace.Keyspace, at end, vals ...[]byte) {
 	l.charge(ks)
 }
 
-// Drop takes n elements, at most Len, off an end.
+// Drop removes n elements from the given end. n must not exceed Len.
 func (l *Long) Drop(ks *keyspace.Keyspace, at end, n int) {
 	first := 0
 	if at == right {
@@ -72,7 +70,7 @@ func (l *Long) Drop(ks *keyspace.Keyspace, at end, n int) {
 	l.charge(ks)
 }
 
-// Set replaces element i, from the end if negative, and tells whether it exists.
+// Set replaces element i and reports whether it exists. A negative i counts from the end.
 func (l *Long) Set(ks *keyspace.Keyspace, i int, val []byte) bool {
 	c := l.items.Index(i)
 	if !c.Valid() {
@@ -87,8 +85,7 @@ func (l *Long) Set(ks *keyspace.Keyspace, i int, val []byte) bool {
 	return true
 }
 
-// Insert puts val before or behind the first element that equals pivot, and
-// tells whether there is one.
+// Insert inserts val before or after the first element equal to pivot, and reports whether there is such an element.
 func (l *Long) Insert(ks *keyspace.Keyspace, pivot, val []byte, after bool) bool {
 	want := newNeedle(pivot)
 	c, i := l.items.Front(), 0
@@ -111,8 +108,8 @@ func (l *Long) Insert(ks *keyspace.Keyspace, pivot, val []byte, after bool) bool
 	return true
 }
 
-// Remove takes out the elements that equal val: the limit of them that are
-// nearest to an end, or all if limit is not positive. It returns how many.
+// Remove removes up to limit elements equal to val, starting at the given end, and returns the number removed. If limit
+// is not positive, it removes all of them.
 func (l *Long) Remove(ks *keyspace.Keyspace, val []byte, from end, limit int64) (removed int64) {
 	want, i := newNeedle(val), 0
 	if from == right {
@@ -137,7 +134,7 @@ func (l *Long) Remove(ks *keyspace.Keyspace, val []byte, from end, limit int64) 
 	return removed
 }
 
-// delete removes the element at c and moves c away from the end it started at.
+// delete removes the element at c and moves c away from the end at which it started.
 func (l *Long) delete(c *quicklist.Cursor, origin end) {
 	if origin == left {
 		l.items.Delete(c)

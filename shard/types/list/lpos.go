@@ -12,8 +12,8 @@ var lposSpec = command.Spec{
 	Number:     128,
 	Group:      command.GroupList,
 	Since:      "6.0.6",
-	Summary:    "At which places a list holds an element",
-	Complexity: "O(N), N the elements compared",
+	Summary:    "Returns the indexes at which a value occurs in a list",
+	Complexity: "O(N), where N is the number of elements compared",
 	Arity:      -3,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatList,
@@ -28,13 +28,13 @@ var lposSpec = command.Spec{
 	},
 }
 
-// posQuery is what LPOS looks for.
+// posQuery holds the parsed options of LPOS.
 type posQuery struct {
-	rank     int64 // the first match that counts, from 1 on
+	rank     int64 // the first match to return, counting from 1
 	from     end
-	count    int64 // matches wanted, 0: all
-	hasCount bool  // COUNT was given: the answer is an array
-	maxLen   int64 // elements to compare, 0: all
+	count    int64 // number of matches to return; 0 means all
+	hasCount bool  // COUNT was given, so the reply is an array
+	maxLen   int64 // number of elements to compare; 0 means all
 }
 
 func lpos(c *engine.Ctx) {
@@ -64,7 +64,7 @@ func lpos(c *engine.Ctx) {
 	}
 }
 
-// posOptions reads the options, or writes the error.
+// posOptions parses the options of LPOS. On failure it writes the error reply.
 func posOptions(c *engine.Ctx) (q posQuery, ok bool) {
 	q = posQuery{rank: 1, count: 1}
 	for i := 3; i < len(c.Args); i += 2 {
@@ -90,9 +90,9 @@ func posOptions(c *engine.Ctx) (q posQuery, ok bool) {
 	return q, true
 }
 
-// readRank reads the rank, whose sign is a direction. The least integer has no
-// opposite and stays negative: every match counts, and (as the comparison with
-// the count overflows) no count ends the search, as in Redis.
+// parseRank parses the RANK argument, whose sign gives the direction. math.MinInt64 cannot be negated and stays
+// negative. As in Redis, every match is then returned and COUNT never stops the search, because the comparison with it
+// overflows.
 func (q *posQuery) parseRank(c *engine.Ctx, i int) bool {
 	rank, ok := c.Int(i)
 	if !ok {
@@ -109,8 +109,7 @@ func (q *posQuery) parseRank(c *engine.Ctx, i int) bool {
 	return true
 }
 
-// notNegative reads an argument that must be an integer from 0 on, or writes
-// the error.
+// nonNegativeArg parses argument i as a non-negative integer. On failure it writes errReply.
 func nonNegativeArg(c *engine.Ctx, i int, errReply reply.Error) (int64, bool) {
 	n, ok := num.ParseInt(c.Args[i])
 	if !ok || n < 0 {
@@ -120,7 +119,7 @@ func nonNegativeArg(c *engine.Ctx, i int, errReply reply.Error) (int64, bool) {
 	return n, true
 }
 
-// compared returns how many elements of a list are looked at.
+// maxCompared returns the number of elements to examine in a list of the given length.
 func (q *posQuery) maxCompared(length int64) int64 {
 	if q.maxLen > 0 {
 		return min(length, q.maxLen)
@@ -128,7 +127,7 @@ func (q *posQuery) maxCompared(length int64) int64 {
 	return length
 }
 
-// positions appends the places of the elements that q asks for.
+// positions appends to found the indexes of the matches that q selects.
 func (l *List) positions(q *posQuery, text []byte, found []int64) []int64 {
 	want, length := newNeedle(text), int64(l.Len())
 	matches := int64(0)
@@ -149,7 +148,7 @@ func (l *List) positions(q *posQuery, text []byte, found []int64) []int64 {
 	return found
 }
 
-// place returns the place from the left of the i-th element compared.
+// index converts the i-th element examined to an index from the head of the list.
 func (q *posQuery) index(i, length int64) int64 {
 	if q.from == right {
 		return length - 1 - i

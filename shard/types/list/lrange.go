@@ -10,8 +10,8 @@ var lrangeSpec = command.Spec{
 	Number:     131,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "The elements of a list from one place to another",
-	Complexity: "O(S+N), S the distance of the start from the nearer end and N the elements returned",
+	Summary:    "Returns the elements of a list between two indexes",
+	Complexity: "O(S+N), where S is the distance from the nearer end to the start index and N is the number of elements returned",
 	Arity:      4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatList,
@@ -54,7 +54,7 @@ func lrange(c *engine.Ctx) {
 	}
 }
 
-// rangeArgs reads the arguments start and stop, or writes the error.
+// rangeArgs parses the start and stop arguments. On failure it writes the error reply.
 func rangeArgs(c *engine.Ctx) (start, stop int64, ok bool) {
 	if start, ok = c.Int(2); !ok {
 		return 0, 0, false
@@ -63,8 +63,8 @@ func rangeArgs(c *engine.Ctx) (start, stop int64, ok bool) {
 	return start, stop, ok
 }
 
-// span returns the first element and the number of those from start to stop,
-// both from the end if negative, in a list of length elements.
+// span converts the inclusive range from start to stop into a first index and a count, for a list of the given length.
+// Negative indexes count from the end.
 func span(start, stop int64, length int) (first, n int) {
 	size := int64(length)
 	if start < 0 {

@@ -10,8 +10,8 @@ var lremSpec = command.Spec{
 	Number:     132,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "Removes elements that equal a value",
-	Complexity: "O(N+M), N the length of the list and M the elements removed",
+	Summary:    "Removes occurrences of a value from a list",
+	Complexity: "O(N+M), where N is the length of the list and M is the number of elements removed",
 	Arity:      4,
 	Flags:      command.Write,
 	ACL:        command.CatList,
@@ -39,7 +39,7 @@ func lrem(c *engine.Ctx) {
 	}
 	from := left
 	if count < 0 {
-		// The least integer has no opposite and stays negative: no limit.
+		// math.MinInt64 cannot be negated and stays negative, which means no limit.
 		from, count = right, -count
 	}
 	removed := l.Remove(c.Args[3], from, count)

@@ -11,8 +11,8 @@ var lsetSpec = command.Spec{
 	Number:     133,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "Replaces the element at a place",
-	Complexity: "O(N), N the length of the list; O(1) at both ends",
+	Summary:    "Replaces the element at an index in a list",
+	Complexity: "O(N), where N is the length of the list; O(1) at either end",
 	Arity:      4,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatList,
@@ -30,7 +30,7 @@ func lset(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	if r == 0 { // before the index is looked at, as in Redis
+	if r == 0 { // as in Redis, this is checked before the index is parsed
 		c.Out.Error(reply.ErrNoSuchKey)
 		return
 	}

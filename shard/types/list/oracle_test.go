@@ -17,21 +17,21 @@ import (
 	"pgregory.net/rapid"
 )
 
-// oracle is a live redis-server on a unix socket.
+// oracle is a connection to a real redis-server over a Unix socket.
 type oracle struct {
 	t    *testing.T
 	conn net.Conn
 	r    *bufio.Reader
 }
 
-// startOracle starts redis-server, or skips; TROUPE_REQUIRE_REDIS=1 turns the
-// skip into a failure.
+// startOracle starts redis-server, or skips the test if it is not installed. With TROUPE_REQUIRE_REDIS=1, the test
+// fails instead.
 func startOracle(t *testing.T) *oracle {
 	t.Helper()
 	bin, err := exec.LookPath("redis-server")
 	if err != nil {
 		if os.Getenv("TROUPE_REQUIRE_REDIS") == "1" {
-			t.Fatal("redis-server is required and not installed")
+			t.Fatal("redis-server is required but not installed")
 		}
 		t.Skip("redis-server is not installed")
 	}
@@ -60,7 +60,7 @@ func startOracle(t *testing.T) *oracle {
 	return nil
 }
 
-// do returns the reply as Harness.Do writes it.
+// do runs a command and returns the reply in the format of Harness.Do.
 func (o *oracle) do(words ...string) string {
 	o.t.Helper()
 	var b strings.Builder
@@ -101,7 +101,8 @@ func (o *oracle) reply() string {
 	return out
 }
 
-// Random commands, errors included, answer as redis-server does.
+// TestRepliesMatchRedis verifies that random commands, including invalid ones, get the same replies as from
+// redis-server.
 func TestRepliesMatchRedis(t *testing.T) {
 	o := startOracle(t)
 	outer := t

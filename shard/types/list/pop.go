@@ -12,8 +12,8 @@ var lpopSpec = command.Spec{
 	Number:     127,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "Takes elements off the head of a list",
-	Complexity: "O(N), N the elements returned",
+	Summary:    "Removes and returns elements from the head of a list",
+	Complexity: "O(N), where N is the number of elements returned",
 	Arity:      -2,
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatList,
@@ -33,8 +33,8 @@ var rpopSpec = command.Spec{
 	Number:     173,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "Takes elements off the tail of a list",
-	Complexity: "O(N), N the elements returned",
+	Summary:    "Removes and returns elements from the tail of a list",
+	Complexity: "O(N), where N is the number of elements returned",
 	Arity:      -2,
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatList,
@@ -53,8 +53,8 @@ func lpop(c *engine.Ctx) { pop(c, left) }
 
 func rpop(c *engine.Ctx) { pop(c, right) }
 
-// pop takes one element, answered as a bulk string, or up to a given number of
-// them, answered as an array.
+// pop removes one element and replies with a bulk string or, if a count is given, removes up to that many and replies
+// with an array.
 func pop(c *engine.Ctx, at end) {
 	if len(c.Args) > 3 {
 		c.Out.Error(reply.WrongArity(c.Name))
@@ -89,7 +89,7 @@ func popOne(c *engine.Ctx, l *List, at end) {
 	removeFromEnd(c, l, at, 1)
 }
 
-// popArray answers with up to n elements, n > 0, in the order in which they go.
+// popArray removes up to n > 0 elements and replies with them in the order of removal.
 func popArray(c *engine.Ctx, l *List, at end, n int64) {
 	count := int(min(n, int64(l.Len())))
 	c.Out.Array(count)
@@ -97,7 +97,7 @@ func popArray(c *engine.Ctx, l *List, at end, n int64) {
 	removeFromEnd(c, l, at, count)
 }
 
-// removeOuter takes n elements off an end, and the key with the last of them.
+// removeFromEnd removes n elements from the given end, and deletes the key if none would remain.
 func removeFromEnd(c *engine.Ctx, l *List, at end, n int) {
 	if n < l.Len() {
 		l.Drop(at, n)

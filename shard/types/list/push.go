@@ -10,8 +10,8 @@ var lpushSpec = command.Spec{
 	Number:     129,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "Puts elements in front of a list",
-	Complexity: "O(1) an element, so O(N) for N of them",
+	Summary:    "Pushes elements onto the head of a list",
+	Complexity: "O(N), where N is the number of elements given",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatList,
@@ -22,7 +22,7 @@ var lpushSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes several elements."},
+		{Since: "2.4.0", What: "Takes multiple elements."},
 	},
 }
 
@@ -31,8 +31,8 @@ var rpushSpec = command.Spec{
 	Number:     175,
 	Group:      command.GroupList,
 	Since:      "1.0.0",
-	Summary:    "Puts elements at the end of a list",
-	Complexity: "O(1) an element, so O(N) for N of them",
+	Summary:    "Pushes elements onto the tail of a list",
+	Complexity: "O(N), where N is the number of elements given",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatList,
@@ -43,7 +43,7 @@ var rpushSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes several elements."},
+		{Since: "2.4.0", What: "Takes multiple elements."},
 	},
 }
 
@@ -52,8 +52,8 @@ var lpushxSpec = command.Spec{
 	Number:     130,
 	Group:      command.GroupList,
 	Since:      "2.2.0",
-	Summary:    "Puts elements in front of a list that is there already",
-	Complexity: "O(1) an element, so O(N) for N of them",
+	Summary:    "Pushes elements onto the head of a list, only if the list exists",
+	Complexity: "O(N), where N is the number of elements given",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatList,
@@ -64,7 +64,7 @@ var lpushxSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Takes several elements."},
+		{Since: "4.0.0", What: "Takes multiple elements."},
 	},
 }
 
@@ -73,8 +73,8 @@ var rpushxSpec = command.Spec{
 	Number:     176,
 	Group:      command.GroupList,
 	Since:      "2.2.0",
-	Summary:    "Puts elements at the end of a list that is there already",
-	Complexity: "O(1) an element, so O(N) for N of them",
+	Summary:    "Pushes elements onto the tail of a list, only if the list exists",
+	Complexity: "O(N), where N is the number of elements given",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatList,
@@ -85,7 +85,7 @@ var rpushxSpec = command.Spec{
 		{Name: "element", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "4.0.0", What: "Takes several elements."},
+		{Since: "4.0.0", What: "Takes multiple elements."},
 	},
 }
 
@@ -97,8 +97,7 @@ func lpushx(c *engine.Ctx) { push(c, left, true) }
 
 func rpushx(c *engine.Ctx) { push(c, right, true) }
 
-// push puts the arguments at an end of the list; without a list it makes one,
-// unless there must be one already.
+// push pushes the arguments onto the given end of the list. It creates the list if necessary, unless mustExist is set.
 func push(c *engine.Ctx, at end, mustExist bool) {
 	l, r, ok := find(c)
 	if !ok {

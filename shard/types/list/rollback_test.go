@@ -70,12 +70,12 @@ func drawPos(t *rapid.T, key string, text, index func() string) []string {
 	return args
 }
 
-// contents are all elements of both keys and how the keyspace describes them.
+// contents returns the elements of both keys, followed by a snapshot of the keyspace.
 func contents(h *enginetest.Harness) string {
 	return h.Do("LRANGE a 0 -1") + "\n" + h.Do("LRANGE b 0 -1") + "\n" + h.Snapshot()
 }
 
-// Whatever commands run under a journal, rolling it back brings everything back.
+// TestRollback verifies that rolling back a journal restores the original state after any sequence of commands.
 func TestRollback(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
@@ -98,7 +98,7 @@ func TestRollback(t *testing.T) {
 		h.Journal = nil
 		h.Engine.KS.Rollback(&j)
 		if got := contents(h); got != was {
-			t.Fatalf("rolled back to\n%.2000s\nfrom\n%.2000s", got, was)
+			t.Fatalf("after rollback\n%.2000s\nbefore\n%.2000s", got, was)
 		}
 	})
 }

@@ -6,12 +6,11 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// The steps of programs on several lists. Their arguments are the programs' own
-// and right.
+// This file implements the steps behind the multi-key list commands. Their arguments are generated internally and are
+// always valid.
 
-// popFirstRow: ~lpopfirst key LEFT|RIGHT [count]. The answer is [key, element] or,
-// with a count, [key, [element, ...]]; nothing if there is no list. It is also
-// what serves a blocked client.
+// ~lpopfirst key LEFT|RIGHT [count] replies with [key, element] or, with a count, with [key, [element, ...]]. It writes
+// nothing if the list does not exist. It is also used to serve blocked clients.
 var popFirstSpec = command.Spec{
 	Name:   "~lpopfirst",
 	Number: 289,
@@ -37,8 +36,8 @@ func popFirst(c *engine.Ctx) {
 	popArray(c, &l, parseEnd(c.Args[2]), n)
 }
 
-// rotateRow: ~lrotate key LEFT|RIGHT LEFT|RIGHT. It is LMOVE with both keys the
-// same; there is no answer if there is no list.
+// ~lrotate key LEFT|RIGHT LEFT|RIGHT implements LMOVE when the source and destination are the same key. It writes
+// nothing if the list does not exist.
 var rotateSpec = command.Spec{
 	Name:   "~lrotate",
 	Number: 290,

@@ -6,9 +6,9 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// How a list moves to another node: see keyspace.Walk.
+// This file implements the interfaces used to transfer a list to another node. See keyspace.SnapshotScan.
 
-// Maker makes lists that come from another node.
+// Maker returns the constructors that rebuild lists received from another node.
 func Maker() keyspace.Maker {
 	return keyspace.Maker{
 		Packed: func(content []byte) bool { return listpack.Valid(content) && listpack.Pack(content).Len() > 0 },
@@ -59,10 +59,11 @@ func (l *Long) ReplaceAt(ks *keyspace.Keyspace, i int, val []byte) {
 	l.charge(ks)
 }
 
-// Nodes returns how many nodes the list has.
+// Nodes returns the number of quicklist nodes.
 func (l *Long) Nodes() int { return l.items.Nodes() }
 
-// EachNode calls f with the nodes from element i on, see quicklist.EachNode.
+// EachNode calls f with each quicklist node, starting at the node that begins with element i. A plain node is a single
+// element without any encoding.
 func (l *Long) EachNode(i int, f func(entries []byte, n int, plain bool) bool) {
 	l.items.EachNode(i, f)
 }

@@ -1,8 +1,7 @@
-// Package sample holds what SRANDMEMBER, HRANDFIELD, ZRANDMEMBER and SPOP share:
-// the count argument, its limits, and how distinct elements are chosen.
+// Package sample contains the code shared by SRANDMEMBER, HRANDFIELD, ZRANDMEMBER and SPOP: parsing and limiting the
+// count argument, and selecting distinct elements.
 //
-// A negative count asks for that many draws with repetition, which a client may
-// set to anything; Limit bounds them. Distinct elements are either drawn one by
-// one, when few of many are wanted, or chosen in one walk over the collection by
-// a Chooser, in which every combination is equally likely.
+// A negative count requests that many draws with repetition. A client can pass any value, so the number of draws is
+// limited; see Start. Distinct elements are either drawn one at a time, if only a small fraction is wanted, or selected
+// in one pass by a Chooser, which makes every combination equally likely.
 package sample

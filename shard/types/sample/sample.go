@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// MaxDraws bounds a negative count: about a second of the shard's time.
+	// MaxDraws limits the magnitude of a negative count to about one second of a shard's time.
 	MaxDraws = 1 << 24
-	// drawFactor: when fewer than one in drawFactor elements are wanted, drawing
-	// until they are distinct costs less than a walk over all.
+	// If at most 1/drawFactor of the elements are wanted, drawing until enough are distinct is cheaper than a full
+	// pass.
 	drawFactor = 3
 )
 
-// errCountRange is the answer to a count whose negation would overflow.
+// errCountRange is the reply to a count whose negation would overflow.
 const errCountRange reply.Error = "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"
 
-// Count reads argument i as a number of random elements, which are distinct
-// unless it was negative, or writes the error.
+// Count parses argument i as a number of random elements. The elements must be distinct unless the argument is
+// negative. On failure it writes the error reply.
 func Count(c *engine.Ctx, i int) (n int64, distinct, ok bool) {
 	n, ok = c.Int(i)
 	switch {
@@ -35,18 +35,18 @@ func Count(c *engine.Ctx, i int) (n int64, distinct, ok bool) {
 	return n, true, true
 }
 
-// Limit counts down draws with repetition.
+// Draws counts down the remaining draws with repetition.
 type Draws struct {
 	out  *reply.Writer
 	left int
 }
 
-// drawAsReads is how many elements are read in sequence in the time that a draw from a listpack takes.
+// drawCost is the cost of one random draw from a listpack, measured in sequential element reads.
 const drawCost = 16
 
-// Start returns the Limit for n draws, or for the part of them that c.Slice asks for. If ok is false, the command must
-// return: either the error has been written, or it takes too long for an event loop and runs again in slices. The
-// caller writes the header of the reply only if c.Slice.Begins.
+// Start returns a Draws for n draws, or for the part of them that c.Slice selects. If ok is false, the command must
+// return, because either an error was written or the command is too slow for an event loop and will be rerun in chunks.
+// The caller writes the reply header only for the first chunk.
 func Start(c *engine.Ctx, n int64) (l Draws, ok bool) {
 	if n > MaxDraws {
 		c.Out.Error(reply.ErrOutOfRange)
@@ -65,20 +65,20 @@ func (l *Draws) Next() bool {
 	return l.left >= 0 && !l.out.Exceeded()
 }
 
-// Few tells whether n distinct elements of size are better drawn than chosen by
-// a walk.
+// PreferDraws reports whether selecting n distinct elements out of size is cheaper with repeated draws than with a
+// Chooser.
 func PreferDraws(n, size int) bool { return n <= size/drawFactor }
 
-// Chooser picks elements in one walk over a collection.
+// Chooser selects random elements in one pass over a collection.
 type Chooser struct {
 	rand       *rng.Rand
 	left, need int
 }
 
-// Choose returns the Chooser of n elements of size, n ≤ size.
+// Choose returns a Chooser that selects n out of size elements. n must not exceed size.
 func Choose(r *rng.Rand, n, size int) Chooser { return Chooser{rand: r, left: size, need: n} }
 
-// Take tells whether the walk's next element is one of the chosen.
+// Select reports whether the next element of the pass is selected.
 func (c *Chooser) Select() bool {
 	if c.need == 0 {
 		return false

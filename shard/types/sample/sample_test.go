@@ -23,7 +23,7 @@ func TestChooser(t *testing.T) {
 			t.Fatalf("%d of %d chosen, want %d", taken, size, n)
 		}
 	}
-	// Each is chosen in n/size of the rounds, within five standard deviations.
+	// Each element should be chosen in n/size of the rounds, within five standard deviations.
 	const mean, tolerance = rounds * n / size, 5 * 65
 	for i, got := range times {
 		if got < mean-tolerance || got > mean+tolerance {
@@ -36,10 +36,10 @@ func TestChooserAll(t *testing.T) {
 	c := sample.Choose(rng.New(1), 4, 4)
 	for range 4 {
 		if !c.Select() {
-			t.Fatal("not all of 4 are chosen when 4 are wanted")
+			t.Fatal("an element was skipped when choosing 4 of 4")
 		}
 	}
 	if c.Select() {
-		t.Error("a fifth is chosen")
+		t.Error("a fifth element was chosen")
 	}
 }

@@ -1,8 +1,7 @@
-// Package scan holds what HSCAN, SSCAN and ZSCAN share: the cursor, MATCH and
-// COUNT, the walk over a table, and the form of the reply.
+// Package scan contains the code shared by HSCAN, SSCAN and ZSCAN: parsing the cursor, MATCH and COUNT, iterating over
+// a table, and writing the reply.
 //
-// A collection in its small encoding is returned whole, with cursor 0. One in a
-// table is walked in hash order; the cursor is a position of data.Table.Scan, so
-// whatever is there from the first call to the last is met, and whatever comes
-// or goes in between may be.
+// A collection in its compact encoding is returned in full, with cursor 0. A table is scanned in hash order, and the
+// cursor is a position of data.Table.Scan. Elements that exist throughout a scan are always returned. Elements that are
+// added or removed during it may or may not be.
 package scan

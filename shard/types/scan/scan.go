@@ -10,17 +10,17 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// defaultCount is how many elements a call asks for that names no COUNT.
+// defaultCount is the number of elements that a call examines if COUNT is not given.
 const defaultCount = 10
 
-// Options are what follows the cursor.
+// Options holds the options that follow the cursor.
 type Options struct {
 	Count   int64
-	pattern []byte // nil: everything matches
+	pattern []byte // nil matches everything
 }
 
-// Cursor reads b as Redis does, with C's strtoul: an optional sign, digits or
-// nothing, up to a NUL byte; a negative number wraps.
+// Cursor parses b as Redis does with C's strtoul: an optional sign followed by digits, up to the first NUL byte. An
+// empty string is 0, and a negative number wraps around.
 func Cursor(b []byte) (cursor uint64, ok bool) {
 	for i, c := range b {
 		if c == 0 {
@@ -45,7 +45,7 @@ func Cursor(b []byte) (cursor uint64, ok bool) {
 	return cursor, true
 }
 
-// Parse reads the options from argument i on, or writes the error.
+// Parse parses the options starting at argument i. On failure it writes the error reply.
 func Parse(c *engine.Ctx, i int) (o Options, ok bool) {
 	o.Count = defaultCount
 	for ; i < len(c.Args); i += 2 {
@@ -77,15 +77,15 @@ func Parse(c *engine.Ctx, i int) (o Options, ok bool) {
 	return o, true
 }
 
-// Matches tells whether an element is asked for.
+// Matches reports whether an element matches the MATCH pattern.
 func (o *Options) Matches(element []byte) bool {
 	return o.pattern == nil || glob.Match(o.pattern, element, false)
 }
 
-// Table returns the matching records of one call on a table from cursor on, and
-// the next cursor, 0 at the end.
+// Table scans one page of t, starting at cursor. It returns the next cursor, which is 0 at the end, and the matching
+// records.
 func (o *Options) Table(c *engine.Ctx, t *data.Table, cursor uint64) (next uint64, found []data.Ref) {
-	// More than there are cannot be met, and Scan needs room to double want.
+	// The count is capped near the table's size, so that the scan can double it without overflow.
 	want := int(min(o.Count, int64(t.Len())+1))
 	next, done := t.ScanPage(c.KS.Arena, c.KS.Hasher(), cursor, want, func(r data.Ref) {
 		if o.Matches(c.KS.Arena.Key(r)) {
@@ -98,7 +98,7 @@ func (o *Options) Table(c *engine.Ctx, t *data.Table, cursor uint64) (next uint6
 	return next, found
 }
 
-// Header begins the reply: the next cursor, and how many values follow.
+// Header writes the start of the reply: the next cursor and the array header for the given number of values.
 func Header(c *engine.Ctx, next uint64, values int) {
 	var digits [num.MaxIntLen]byte
 	c.Out.Array(2)

@@ -6,7 +6,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/scan"
 )
 
-// TestCursor holds what redis-server 7.0.15 takes for a cursor.
+// TestCursor verifies that Cursor accepts the same cursors as redis-server 7.0.15.
 func TestCursor(t *testing.T) {
 	for _, c := range []struct {
 		text string

@@ -6,19 +6,20 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Names of the steps that set algebra is composed of.
+// Names of the steps behind the multi-key set commands.
 const (
-	// Few takes a key and a number, and replies with the members if there are no more than that, else with their number.
+	// SmallMembersStep takes a key and a limit. It replies with the members if there are at most that many, and
+	// otherwise with their count.
 	SmallMembersStep = "~sfew"
-	// Inter takes a key and Members, and replies with those that are in the set.
+	// InterStep takes a key and Members, and replies with the members that are in the set.
 	InterStep = "~sinter"
-	// Diff takes a key and Members, and replies with those that are not.
+	// DiffStep takes a key and Members, and replies with the members that are not in the set.
 	DiffStep = "~sdiff"
-	// Store takes a key, Members and the name of an event. The set of the Members
-	// replaces whatever the key had; the reply is their number.
+	// StoreStep takes a key, Members and an event name. It replaces the key's value with a set of those members and
+	// replies with its size.
 	StoreStep = "~sstore"
-	// Extend takes a key and Members, and adds them to the set that Store has made in the same saga. The reply is how
-	// many it has then.
+	// ExtendStep takes a key and Members, and adds them to the set that StoreStep created in the same saga. It replies
+	// with the new size.
 	ExtendStep = "~sextend"
 )
 
@@ -72,7 +73,7 @@ func smallMembers(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	if limit, _ := num.ParseInt(c.Args[2]); int64(s.Len()) > limit { // a program's number
+	if limit, _ := num.ParseInt(c.Args[2]); int64(s.Len()) > limit { // generated internally, so always valid
 		c.Out.Int(int64(s.Len()))
 		return
 	}
@@ -84,7 +85,8 @@ func inter(c *engine.Ctx) { filter(c, true) }
 
 func diff(c *engine.Ctx) { filter(c, false) }
 
-// filter replies with the Members whose presence in the set is in.
+// filter replies with the given members that are in the set if keepPresent is true, and with those that are not
+// otherwise.
 func filter(c *engine.Ctx, keepPresent bool) {
 	s, ok := find(c)
 	if !ok {
@@ -127,7 +129,7 @@ func extend(c *engine.Ctx) {
 	c.Out.Int(int64(s.Len()))
 }
 
-// fill adds members; store or put must follow.
+// addAll adds members. It must be followed by store or put.
 func (s *Set) addAll(c *engine.Ctx, members Reader) {
 	for members.Left > 0 {
 		member, _ := members.Next()

@@ -35,23 +35,23 @@ func TestStoreStep(t *testing.T) {
 	h.Do("SET d v PX 1000")
 	h.Events = nil
 	if got := h.DoArgs(set.StoreStep, "d", encode("2", "1", "2"), "sunionstore"); got != ":2" {
-		t.Errorf("store replies %s", got)
+		t.Errorf("store returned %s", got)
 	}
 	h.Expect("SMEMBERS d", "*2 $1 1 $1 2")
 	h.ExpectEvents("sunionstore d")
-	h.Now += 1000 // the expiry went with the old value
+	h.Now += 1000 // the store must have cleared the old expiry
 	h.Expect("SCARD d", ":2")
 	if got := h.DoArgs(set.StoreStep, "d", encode(), "sunionstore"); got != ":0" {
-		t.Errorf("store of nothing replies %s", got)
+		t.Errorf("storing an empty set returned %s", got)
 	}
 	h.DoArgs(set.StoreStep, "none", encode(), "sunionstore")
 	h.ExpectEvents("del d")
 	if got := h.Snapshot(); got != "" {
-		t.Errorf("left: %s", got)
+		t.Errorf("keyspace is not empty: %s", got)
 	}
 }
 
-// TestBuilder tries numbers whose headers are as long as announced, or shorter.
+// TestBuilder covers final counts that have as many digits as the declared maximum, and counts that have fewer.
 func TestBuilder(t *testing.T) {
 	for _, c := range []struct{ most, n int }{{0, 0}, {5, 5}, {10, 9}, {10, 10}, {100000, 3}, {1 << 40, 12}} {
 		b := set.NewBuilder([]byte("before"), c.most)
@@ -65,7 +65,7 @@ func TestBuilder(t *testing.T) {
 			want += "$1\r\nx\r\n"
 		}
 		if got := b.End('~'); string(got) != want {
-			t.Errorf("most %d, %d members: %q, want %q", c.most, c.n, got, want)
+			t.Errorf("maximum %d, %d members: got %q, want %q", c.most, c.n, got, want)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestReader(t *testing.T) {
 	for _, want := range []string{"", "abc", "\r\n"} {
 		member, encoded := r.Next()
 		if string(member) != want || !bytes.Equal(encoded, fmt.Appendf(nil, "$%d\r\n%s\r\n", len(want), want)) {
-			t.Errorf("member %q encoded %q, want %q", member, encoded, want)
+			t.Errorf("got member %q encoded as %q, want %q", member, encoded, want)
 		}
 	}
 	if r.Left != 0 || len(r.Rest()) != 0 {

@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Add adds members and returns how many are new. Another member than an integer, or
-// more than maxInts of them, makes the set a table.
+// Add adds members and returns the number that were new. The set is converted to a table if a member is not an integer,
+// or if it grows beyond maxInts members.
 func (s *Set) Add(maxInts int, members ...[]byte) (added int64) {
 	for _, m := range members {
 		if s.add(maxInts, m) {
@@ -19,7 +19,7 @@ func (s *Set) Add(maxInts int, members ...[]byte) (added int64) {
 	return added
 }
 
-// Remove removes members and returns how many were there.
+// Remove removes members and returns how many of them existed.
 func (s *Set) Remove(members ...[]byte) (removed int64) {
 	for _, m := range members {
 		if s.remove(m) {
@@ -30,7 +30,7 @@ func (s *Set) Remove(members ...[]byte) (removed int64) {
 	return removed
 }
 
-// add adds a member; store must follow.
+// add adds a member. It must be followed by store.
 func (s *Set) add(maxInts int, member []byte) bool {
 	if s.dict == nil {
 		v, ok := num.ParseInt(member)
@@ -50,7 +50,7 @@ func (s *Set) add(maxInts int, member []byte) bool {
 	return s.dict.Add(member, nil)
 }
 
-// remove removes a member; store must follow.
+// remove removes a member. It must be followed by store.
 func (s *Set) remove(member []byte) (removed bool) {
 	if s.dict != nil {
 		return s.dict.Delete(member)
@@ -64,7 +64,7 @@ func (s *Set) remove(member []byte) (removed bool) {
 	return removed
 }
 
-// edit begins a change of the array.
+// edit prepares the intset for modification.
 func (s *Set) edit() {
 	switch {
 	case s.edited:
@@ -77,10 +77,10 @@ func (s *Set) edit() {
 	s.edited = true
 }
 
-// firstBytes is room for most sets of integers when they are made.
+// initialIntsetBytes is the initial capacity of a new intset, which is enough for most sets.
 const initialIntsetBytes = 512
 
-// store ends the changes of the array, and makes the key if there is none.
+// store writes back a modified intset, and creates the key if it does not exist.
 func (s *Set) store() {
 	switch {
 	case s.ref == 0 && s.Len() > 0:
@@ -91,7 +91,7 @@ func (s *Set) store() {
 	}
 }
 
-// put makes a set that no key has yet the value of its key, whose record is r.
+// put stores a newly built set at its key. r is the key's current record, or 0.
 func (s *Set) put(r data.Ref, expiry int64) {
 	if s.dict != nil {
 		s.ref = s.ks.PutObject(s.key, r, s.dict, expiry)
@@ -101,12 +101,12 @@ func (s *Set) put(r data.Ref, expiry int64) {
 	s.ints, s.edited = s.ks.Arena.Val(s.ref), false
 }
 
-// enlarge makes a table of the array.
+// convertToDict converts the set from an intset to a table.
 func (s *Set) convertToDict() {
 	d := keyspace.NewDict(s.ks, keyspace.Set)
 	s.Each(func(member []byte) bool { return d.AddUnobserved(member, nil) })
 	if s.ref != 0 {
-		if !s.edited { // so that it can be undone
+		if !s.edited { // record the old value for undo
 			s.edit()
 		}
 		s.ref = s.ks.ConvertToObject(s.key, s.ref, d)

@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{
 	{Spec: &diffSpec, Run: diff},
 	{Spec: &extendSpec, Run: extend},
@@ -23,7 +23,7 @@ var Commands = []engine.Command{
 	{Spec: &storeSpec, Run: store},
 }
 
-// find returns the key's set. If the key holds another type it writes the error.
+// find returns the key's set. If the key holds another type, it writes the error.
 func find(c *engine.Ctx) (s Set, ok bool) {
 	r, ok := c.FindKind(keyspace.Set)
 	if !ok {

@@ -1,11 +1,9 @@
-// Package set holds the commands on sets, and the single-key steps that set
-// algebra is composed of.
+// Package set implements the single-key set commands and the steps from which the multi-key set commands are built.
 //
-// A set is a Set: a sorted array of integers (intset) while all members are
-// integers and few; else a table of records in the shard's arena, whose keys are
-// the members. All changes go through its methods Add and Remove, which journal
-// how they are undone, so the handlers never think of sagas.
+// A small set of integers is an intset. Any other set is a table of records in the shard's arena, keyed by member. The
+// Set type gives commands one view of both encodings. All changes go through its Add and Remove methods, which record
+// undo information, so handlers do not need to know about transactions.
 //
-// Between the steps of SINTER and its kin, members travel as Members: the very
-// reply bytes of SMEMBERS, filtered by the shards of the other sets.
+// Between the steps of SINTER and related commands, members are passed as Members. This is the encoded reply of
+// SMEMBERS, which the shards of the other sets then filter.
 package set

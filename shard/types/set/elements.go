@@ -5,12 +5,12 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// scanned is how many members are met between two looks at the size of a reply.
+// scanBatch is the number of members visited between checks of the reply size.
 const scanBatch = 1024
 
-// WriteSome appends about n members from position at on, 0 at first, until they have
-// about limit bytes, and returns how many. next is 0 at the end. Positions hold as long
-// as the set is not changed.
+// WriteChunk writes approximately n members starting at position at, which is 0 for the first chunk. It stops early
+// after about limit bytes. It returns the number written and the next position, which is 0 at the end. Positions are
+// valid until the set is modified.
 func (s *Set) WriteChunk(w *reply.Writer, at uint64, n, limit int) (written int, next uint64) {
 	if s.dict == nil {
 		for i := int(at); i < s.ints.Len(); i++ {

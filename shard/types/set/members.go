@@ -2,29 +2,29 @@ package set
 
 import "strconv"
 
-// Members is an encoded array of members: the reply of SMEMBERS, and of the
-// steps that filter it. It comes from this program, so a malformed one panics.
+// Members is a RESP-encoded array of members, as returned by SMEMBERS and by the steps that filter it. It is always
+// generated internally, so malformed input panics.
 type Members []byte
 
-// headerMost is the longest header of an array: kind, digits, line break.
+// maxHeaderBytes is the size of the longest array header: the type byte, the digits and CRLF.
 const maxHeaderBytes = 1 + 20 + 2
 
-// Parse returns how many members there are, and a reader of them.
+// Parse returns a Reader for the members. Its Left field holds their number.
 func (m Members) Parse() Reader {
 	n, at := length(m)
 	return Reader{Left: n, rest: m[at:]}
 }
 
-// Reader reads Members one by one.
+// Reader iterates over Members.
 type Reader struct {
 	Left int
 	rest []byte
 }
 
-// Rest returns the encoded members not yet read, without a header.
+// Rest returns the encoded members that have not been read yet, without a header.
 func (r *Reader) Rest() []byte { return r.rest }
 
-// Next returns a member and its encoding. It may be called Left times.
+// Next returns the next member and its encoded form. It must be called only while Left is positive.
 func (r *Reader) Next() (member, encoded []byte) {
 	n, at := length(r.rest)
 	end := at + n + 2
@@ -34,7 +34,8 @@ func (r *Reader) Next() (member, encoded []byte) {
 	return member, encoded
 }
 
-// Slices calls f with the members in arrays of their own, of at most n members and about limit bytes. f keeps none of them.
+// EachChunk splits the members into arrays of at most n members and about maxBytes bytes, and calls f with each. f must
+// not retain its argument.
 func (m Members) EachChunk(n, maxBytes int, f func(Members)) {
 	r, part := m.Parse(), []byte(nil)
 	if r.Left <= n && len(m) <= maxBytes {
@@ -54,7 +55,7 @@ func (m Members) EachChunk(n, maxBytes int, f func(Members)) {
 	}
 }
 
-// length reads the number in the line at b[0], and where the next line begins.
+// length parses the number in the header line at the start of b, and returns it with the offset of the next line.
 func length(b []byte) (n, at int) {
 	for at = 1; b[at] != '\r'; at++ {
 		n = n*10 + int(b[at]-'0')
@@ -62,15 +63,15 @@ func length(b []byte) (n, at int) {
 	return n, at + 2
 }
 
-// Builder appends an array of members whose number is known only at the end.
+// Builder builds an array of members whose count is not known in advance.
 type Builder struct {
 	Len   int
 	buf   []byte
-	start int // of the header in buf
-	head  int // bytes left for it
+	start int // offset of the header in buf
+	head  int // bytes reserved for the header
 }
 
-// Build begins an array of at most most members behind dst.
+// NewBuilder returns a Builder that appends an array of at most limit members to dst.
 func NewBuilder(dst []byte, limit int) Builder {
 	b := Builder{start: len(dst)}
 	b.head = 1 + digits(limit) + 2
@@ -80,23 +81,23 @@ func NewBuilder(dst []byte, limit int) Builder {
 
 var zeros [maxHeaderBytes]byte
 
-// Add appends a member in its encoding.
+// Add appends one encoded member.
 func (b *Builder) Add(encoded []byte) {
 	b.buf = append(b.buf, encoded...)
 	b.Len++
 }
 
-// AddAll appends n members in their encoding.
+// AddAll appends n encoded members.
 func (b *Builder) AddAll(n int, encoded []byte) {
 	b.buf = append(b.buf, encoded...)
 	b.Len += n
 }
 
-// At returns the bytes from the array's beginning on; offsets in them are good
-// until End.
+// Bytes returns the array built so far, including the space reserved for its header. Offsets into it are valid until
+// End is called.
 func (b *Builder) Bytes() []byte { return b.buf[b.start:] }
 
-// End writes the header, of kind '*' or '~', and returns dst with the array.
+// End writes the header with the type byte kind, '*' or '~', and returns dst with the array appended.
 func (b *Builder) End(kind byte) []byte {
 	body := b.buf[b.start+b.head:]
 	head := append(b.buf[:b.start], kind)
@@ -105,7 +106,7 @@ func (b *Builder) End(kind byte) []byte {
 	if len(head)-b.start == b.head {
 		return b.buf
 	}
-	return append(head, body...) // moves it a few bytes down
+	return append(head, body...) // the header is shorter than reserved, so the body shifts down
 }
 
 func digits(n int) int {

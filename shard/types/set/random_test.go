@@ -96,7 +96,7 @@ func TestRandomMembersAreFair(t *testing.T) {
 			mean := rounds * max(count, -count) / n // at least 33; the seed is fixed
 			for i := range n {
 				if times := seen[fmt.Sprint(prefix, i)]; times < mean/3 || times > 2*mean {
-					t.Errorf("count %d: %s%d was chosen %d times of about %d", count, prefix, i, times, mean)
+					t.Errorf("count %d: %s%d was chosen %d times, want about %d", count, prefix, i, times, mean)
 				}
 			}
 		}
@@ -115,7 +115,7 @@ func TestPopCountKeepsRemainingMembers(t *testing.T) {
 				seen[m] = true
 			}
 			if len(popped) != count || len(seen) != 100 {
-				t.Errorf("%q: popped %d of 100, %d members seen in all", prefix, len(popped), len(seen))
+				t.Errorf("%q: popped %d of 100, saw %d members in total", prefix, len(popped), len(seen))
 			}
 			if count == 100 {
 				h.ExpectEvents("spop s", "del s")
@@ -126,7 +126,8 @@ func TestPopCountKeepsRemainingMembers(t *testing.T) {
 	}
 }
 
-// TestPopMostMayLeaveAnIntset holds a way back from a table that Redis has.
+// TestPopByRebuildingConvertsToIntset verifies that, as in Redis, popping most members of a hash table can convert the
+// set back to an intset.
 func TestPopByRebuildingConvertsToIntset(t *testing.T) {
 	h := newHarness(t)
 	h.Config.SetMaxIntset = 10
@@ -137,7 +138,7 @@ func TestPopByRebuildingConvertsToIntset(t *testing.T) {
 	}
 }
 
-// TestPopKeepsTheExpiry tries one member, few, and most of them.
+// TestPopPreservesExpiry covers popping one member, a few members and most members.
 func TestPopPreservesExpiry(t *testing.T) {
 	for _, line := range []string{"SPOP s", "SPOP s 10", "SPOP s 95"} {
 		h := newHarness(t)
@@ -148,7 +149,7 @@ func TestPopPreservesExpiry(t *testing.T) {
 		h.Do(line)
 		h.Now += 999
 		if h.Do("SCARD s") == ":0" {
-			t.Errorf("%s: the key went early", line)
+			t.Errorf("%s: the key expired early", line)
 		}
 		h.Now++
 		h.Expect("SCARD s", ":0")

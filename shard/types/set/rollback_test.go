@@ -21,7 +21,7 @@ func members(s set.Set) (all []string) {
 	return all
 }
 
-// state describes all that the harness holds.
+// state describes the entire keyspace of the harness.
 func state(h *enginetest.Harness) string {
 	text := h.Snapshot() + "\n"
 	for _, key := range []string{"s", "k"} {
@@ -51,7 +51,7 @@ func randomCommand(t *rapid.T) []string {
 	return append(args, encode(rapid.SliceOfN(word, 0, 5).Draw(t, "members")...), "sunionstore")
 }
 
-// encode returns an array of bulk strings.
+// encode returns the members as a RESP array of bulk strings.
 func encode(members ...string) string {
 	text := fmt.Sprintf("*%d\r\n", len(members))
 	for _, m := range members {
@@ -86,7 +86,7 @@ func TestRollbackProperty(t *testing.T) {
 			h.Engine.KS.Collect(1000)
 		}
 		if got := h.Engine.KS.Arena.Used(); got != 0 {
-			rt.Fatalf("%d bytes in the arena without keys", got)
+			rt.Fatalf("%d bytes leaked in the arena after flush", got)
 		}
 	})
 }
@@ -142,7 +142,8 @@ func check(t *rapid.T, got, want string) {
 	}
 }
 
-// TestRollbackOfAWiderInteger restores the array's width too.
+// TestRollbackRestoresIntsetWidth verifies that rolling back the addition of a wider integer also restores the intset's
+// element width.
 func TestRollbackRestoresIntsetWidth(t *testing.T) {
 	h := newHarness(t)
 	h.Do("SADD s 1 2")

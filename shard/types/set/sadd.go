@@ -11,7 +11,7 @@ var saddSpec = command.Spec{
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
 	Summary:    "Adds members to a set",
-	Complexity: "O(1) a member, so O(N) for N of them",
+	Complexity: "O(N), where N is the number of members given",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatSet,
@@ -22,7 +22,7 @@ var saddSpec = command.Spec{
 		{Name: "member", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes several members."},
+		{Since: "2.4.0", What: "Takes multiple members."},
 	},
 }
 

@@ -10,7 +10,7 @@ var scardSpec = command.Spec{
 	Number:     179,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "How many members a set has",
+	Summary:    "Returns the number of members in a set",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,

@@ -8,20 +8,20 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Set is the value of a set key as a command sees it. It is good until the key is
-// changed by others. A key that is not there has a Set without members, whose first
-// member makes the key.
+// Set is a command's view of a set key. It is valid until the key is modified by other means. A missing key appears as
+// an empty Set, and adding the first member creates the key.
 type Set struct {
 	ks   *keyspace.Keyspace
 	key  *keyspace.Key
-	ref  data.Ref       // the key's record; 0: there is no key
-	ints intset.Set     // while small; in the record
-	dict *keyspace.Dict // else
-	// edited: ints is being changed, and must be stored.
+	ref  data.Ref       // the key's record, or 0 if the key does not exist
+	ints intset.Set     // small encoding, stored in the record
+	dict *keyspace.Dict // set once the members no longer fit an intset
+	// edited is set while ints has changes that must be stored.
 	edited bool
 }
 
-// At returns the set in record r, or without a record the one that key may get.
+// At returns the set stored in record r. If r is 0, it returns an empty set that creates key when it is first written
+// to.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Set {
 	s := Set{ks: ks, key: key, ref: r}
 	if r == 0 {
@@ -35,7 +35,7 @@ func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) Set {
 	return s
 }
 
-// Exists tells whether there is a key.
+// Exists reports whether the key exists.
 func (s *Set) Exists() bool { return s.ref != 0 }
 
 // Len returns the number of members.
@@ -49,7 +49,7 @@ func (s *Set) Len() int {
 	return s.ints.Len()
 }
 
-// Has tells whether member is in the set.
+// Has reports whether member is in the set.
 func (s *Set) Has(member []byte) bool {
 	if s.dict != nil {
 		_, ok := s.dict.Get(member)
@@ -62,8 +62,8 @@ func (s *Set) Has(member []byte) bool {
 	return ok && s.ints.Has(v)
 }
 
-// Each calls f with every member until it says false: a view that ends with the
-// call. f must not change the set.
+// Each calls f with every member until f returns false. The member is valid only during the call, and f must not modify
+// the set.
 func (s *Set) Each(f func(member []byte) bool) {
 	if s.dict != nil {
 		s.dict.Each(func(member, _ []byte) bool { return f(member) })
@@ -76,8 +76,7 @@ func (s *Set) Each(f func(member []byte) bool) {
 	s.ints.All(func(v int64) bool { return f(num.AppendInt(digits[:0], v)) })
 }
 
-// Random returns a member, each equally likely: a view that is valid until the
-// next change. The set must not be empty.
+// Random returns a uniformly chosen member, which is valid until the next modification. The set must not be empty.
 func (s *Set) Random(r *rng.Rand) []byte {
 	if s.dict != nil {
 		return s.ks.Arena.Key(s.dict.Table().Random(r.Uint64))

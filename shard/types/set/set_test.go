@@ -45,7 +45,7 @@ func TestAddAndRemove(t *testing.T) {
 	h.Expect("SMEMBERS s", "*0")
 	h.Expect("SISMEMBER s 1", ":0")
 	if got := h.Snapshot(); got != "" {
-		t.Errorf("an empty set stays: %s", got)
+		t.Errorf("empty set was not deleted: %s", got)
 	}
 	h.Proto = 3
 	h.Do("SADD s a")
@@ -86,7 +86,7 @@ func TestEncodings(t *testing.T) {
 	encoding("SADD i 9223372036854775808", "hashtable")
 	h.Expect("SMISMEMBER i -9223372036854775808 9223372036854775807 9223372036854775808", "*3 :1 :1 :1")
 	encoding("SADD k 1 2 3", "intset")
-	h.Config.SetMaxIntset = 2 // a smaller limit holds from the next new member on
+	h.Config.SetMaxIntset = 2 // a lower limit takes effect when the next member is added
 	encoding("SADD k 3", "intset")
 	encoding("SADD k 4", "hashtable")
 	h.Config.SetMaxIntset = 0
@@ -105,12 +105,12 @@ func TestMemoryAndRelease(t *testing.T) {
 	}
 	for i := 0; !o.Release(100); i++ {
 		if o.Len() != n-100*(i+1) {
-			t.Fatalf("%d members left after %d pieces", o.Len(), i+1)
+			t.Fatalf("%d members left after %d calls to Release", o.Len(), i+1)
 		}
 	}
-	// Only the record of the key is left.
+	// Only the key's own record should remain.
 	if used := h.Engine.KS.Arena.Used(); used > 32 {
-		t.Errorf("%d bytes stay in the arena", used)
+		t.Errorf("%d bytes leaked in the arena", used)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestScanTable(t *testing.T) {
 			}
 		}
 		if len(seen) != n {
-			t.Errorf("%q: %d of %d members met", options, len(seen), n)
+			t.Errorf("%q: scan returned %d of %d members", options, len(seen), n)
 		}
 	}
 }

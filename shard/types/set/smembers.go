@@ -10,8 +10,8 @@ var smembersSpec = command.Spec{
 	Number:     200,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "All members of a set",
-	Complexity: "O(N), N the members of the set",
+	Summary:    "Returns all members of a set",
+	Complexity: "O(N), where N is the size of the set",
 	Arity:      2,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSet,
@@ -38,10 +38,10 @@ func smembers(c *engine.Ctx) {
 	writeAll(c, &s)
 }
 
-// partBytes is about how many bytes a part of a reply has at most.
+// maxChunkBytes is the approximate size limit of one chunk of a reply.
 const maxChunkBytes = 1 << 20
 
-// writeAll appends every member.
+// writeAll writes every member to the reply.
 func writeAll(c *engine.Ctx, s *Set) {
 	s.Each(func(member []byte) bool {
 		c.Out.Bulk(member)

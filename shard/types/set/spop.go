@@ -13,8 +13,8 @@ var spopSpec = command.Spec{
 	Number:     205,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "Takes random members out of a set",
-	Complexity: "O(1) without a count, else O(N), N the count",
+	Summary:    "Removes and returns random members of a set",
+	Complexity: "O(1) without a count; otherwise O(N), where N is the count",
 	Arity:      -2,
 	Flags:      command.Write | command.Fast | command.Nondeterministic,
 	ACL:        command.CatSet,
@@ -30,11 +30,11 @@ var spopSpec = command.Spec{
 	},
 }
 
-// errNotPositive is the answer to a count that is negative or no number.
+// errNotPositive is the reply to a count that is negative or not a number.
 const errNotPositive reply.Error = "ERR value is out of range, must be positive"
 
-// rebuildFactor: when more than this many members are popped for each that
-// stays, choosing those that stay costs less than drawing those that go.
+// rebuildFactor is the ratio of popped to remaining members from which it is cheaper to rebuild the set from the
+// remaining members than to remove the others one by one.
 const rebuildFactor = 5
 
 func spop(c *engine.Ctx) {
@@ -99,9 +99,8 @@ func (s *Set) popRandom(c *engine.Ctx) {
 	s.Remove(member)
 }
 
-// popMost replies with n random members and makes a set of the others the value
-// of the key. As in Redis that set may be of integers alone
-// where the old one was not.
+// popByRebuilding replies with n random members and replaces the key's value with a new set of the remaining ones. As
+// in Redis, the new set may be an intset even if the old one was not.
 func (s *Set) popByRebuilding(c *engine.Ctx, n int) {
 	c.Out.Set(n)
 	rest := At(c.KS, &c.Key, 0)

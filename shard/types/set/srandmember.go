@@ -13,8 +13,8 @@ var srandmemberSpec = command.Spec{
 	Number:     207,
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
-	Summary:    "Random members of a set, which stay in it",
-	Complexity: "O(1) without a count, else O(N), N the count without its sign",
+	Summary:    "Returns random members of a set without removing them",
+	Complexity: "O(1) without a count; otherwise O(N), where N is the absolute value of the count",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatSet,
@@ -70,7 +70,7 @@ func srandmemberCount(c *engine.Ctx) {
 	}
 }
 
-// writeDraws writes n members with repetition.
+// writeWithRepeats writes n random members, which may repeat.
 func (s *Set) writeWithRepeats(c *engine.Ctx, n int64) {
 	l, ok := sample.Start(c, n)
 	if !ok {
@@ -84,12 +84,12 @@ func (s *Set) writeWithRepeats(c *engine.Ctx, n int64) {
 	}
 }
 
-// writeDistinct writes n different members, fewer than there are.
+// writeDistinct writes n distinct random members. n must be less than the size of the set.
 func (s *Set) writeDistinct(c *engine.Ctx, n int) {
 	c.Out.Array(n)
 	if s.dict != nil && sample.PreferDraws(n, s.Len()) {
 		next := c.Rand.Uint64
-		drawn := make(map[data.Ref]bool, n) // asked only, never walked over
+		drawn := make(map[data.Ref]bool, n) // never iterated, so the result stays deterministic
 		for len(drawn) < n {
 			if r := s.dict.Table().Random(next); !drawn[r] {
 				drawn[r] = true

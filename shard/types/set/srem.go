@@ -11,7 +11,7 @@ var sremSpec = command.Spec{
 	Group:      command.GroupSet,
 	Since:      "1.0.0",
 	Summary:    "Removes members from a set",
-	Complexity: "O(N), N the members named",
+	Complexity: "O(N), where N is the number of members given",
 	Arity:      -3,
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatSet,
@@ -22,7 +22,7 @@ var sremSpec = command.Spec{
 		{Name: "member", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes several members."},
+		{Since: "2.4.0", What: "Takes multiple members."},
 	},
 }
 

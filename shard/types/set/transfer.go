@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Maker makes sets that come from another node: see keyspace.Walk.
+// Maker returns the constructors that rebuild sets received from another node. See keyspace.SnapshotScan.
 func Maker() keyspace.Maker {
 	return keyspace.Maker{
 		Packed: func(content []byte) bool { return intset.Valid(content) && intset.Set(content).Len() > 0 },

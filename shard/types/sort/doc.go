@@ -1,3 +1,3 @@
-// Package sort holds the step with which SORT reads a collection of any type. SORT
-// itself is a program: coordinator/saga/sort.go.
+// Package sort implements the step that reads a list, set or sorted set for SORT. The SORT command itself is in package
+// programs.
 package sort

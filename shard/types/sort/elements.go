@@ -13,15 +13,14 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// Elements is the name of the step that reads what SORT sorts, a list, a set or the
-// members of a sorted set, in parts:
+// ElementsStep is the name of the step that reads the elements of a list, set or sorted set in chunks:
 //
-//	~elements key at most skip count down
+//	~elements key cursor max skip count reverse
 //
-// Of a list or sorted set it reads count elements (negative: all) behind skip others,
-// from the last one down if down is 1; a set is always read whole, in its own order. An
-// answer has about most elements, and the next one begins at Part.Next of this one.
-// Without a key there is no answer at all.
+// For a list or sorted set, it skips skip elements and then reads count elements, or all if count is negative. If
+// reverse is 1, it starts from the last element. A set is always read in full, in its own order. Each reply holds about
+// max elements, and its ChunkHeader.Next is the cursor for the next call. The step writes nothing if the key does not
+// exist.
 const ElementsStep = "~elements"
 
 var elementsSpec = command.Spec{
@@ -30,25 +29,23 @@ var elementsSpec = command.Spec{
 	Route: command.RouteSingle,
 }
 
-// partBytes is how large an answer may be when it still gets another element, or some
-// of a set.
+// maxChunkBytes is the reply size at which no more elements are added to a chunk.
 const maxChunkBytes = 4 << 20
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{{Spec: &elementsSpec, Run: elements}}
 
-// Part is what an answer to ~elements begins with; behind it are the elements, as bulk
-// strings.
+// ChunkHeader is the header of a reply of ElementsStep. It is followed by the elements as bulk strings.
 type ChunkHeader struct {
 	Kind     keyspace.Kind
-	Elements int    // in this answer
-	Next     uint64 // where to go on, 0: nowhere
-	Len      int    // of the value
+	Elements int    // number of elements in this chunk
+	Next     uint64 // cursor of the next chunk, or 0 at the end
+	Len      int    // number of elements in the whole value
 }
 
-const chunkHeaderBytes = 1 + 3*8 // bytes
+const chunkHeaderBytes = 1 + 3*8
 
-// ReadPart splits an answer, which is neither empty nor an error.
+// ParseChunk splits a reply of ElementsStep into its header and elements. The reply must not be empty or an error.
 func ParseChunk(out []byte) (p ChunkHeader, elements []byte) {
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(out[1+8*i:]) }
 	return ChunkHeader{Kind: keyspace.Kind(out[0]), Elements: int(word(0)), Next: word(1), Len: int(word(2))}, out[chunkHeaderBytes:]
@@ -61,11 +58,11 @@ func (p ChunkHeader) put(head []byte) {
 	}
 }
 
-// sequence is a value whose elements have places.
+// sequence is a collection whose elements can be accessed by index.
 type sequence interface {
 	Len() int
-	// WriteElements appends at most n elements from place at on, counted from the end
-	// if down, until they have limit bytes, and returns how many.
+	// WriteElements writes up to n elements starting at index at, and returns the number written. It stops early once
+	// it has written limit bytes. With reverse, indexes count from the end.
 	WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) int
 }
 
@@ -98,16 +95,16 @@ func elements(c *engine.Ctx) {
 	p.put(c.Out.Buf[start:])
 }
 
-// usualElement is how many bytes most elements take at most, of those that are many.
+// typicalElementBytes is the estimated encoded size of an element of a large collection.
 const typicalElementBytes = 12
 
-// begin leaves room for the head of an answer, and makes some for n elements.
+// begin reserves the header of a reply and preallocates space for n elements.
 func begin(c *engine.Ctx, n int) {
 	c.Out.Buf = slices.Grow(c.Out.Buf, chunkHeaderBytes+n*typicalElementBytes)
 	c.Out.Buf = append(c.Out.Buf, make([]byte, chunkHeaderBytes)...)
 }
 
-// read writes what the arguments, all behind the key, ask for of a sequence.
+// read writes the chunk of a sequence that arg selects. arg holds the step's arguments after the key.
 func (p *ChunkHeader) read(c *engine.Ctx, from sequence, arg [5]int64) {
 	at, maxElements, skip, count, reverse := arg[0], arg[1], max(arg[2], 0), arg[3], arg[4] == 1
 	p.Len = from.Len()

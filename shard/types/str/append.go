@@ -13,8 +13,8 @@ var appendSpec = command.Spec{
 	Number:     1,
 	Group:      command.GroupString,
 	Since:      "2.0.0",
-	Summary:    "Adds to the end of a string",
-	Complexity: "O(1) on the whole, as strings grow by doubling",
+	Summary:    "Appends bytes to a string",
+	Complexity: "Amortized O(1), because strings grow geometrically",
 	Arity:      3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatString,
@@ -46,8 +46,8 @@ func appendTo(c *engine.Ctx) {
 	c.Out.Int(int64(n))
 }
 
-// fits tells whether a string of at least at bytes may get n bytes there, or
-// writes the error.
+// fits reports whether n bytes can be written at offset at without exceeding the maximum string length. If not, it
+// writes the error reply.
 func fits(c *engine.Ctx, at int64, n int) bool {
 	if total := at + int64(n); total < at || total > c.Cfg.MaxBulkLen {
 		c.Out.Error(reply.ErrStringTooLong)
@@ -56,8 +56,8 @@ func fits(c *engine.Ctx, at int64, n int) bool {
 	return true
 }
 
-// Edit returns the string in record r, made at least to bytes long with zeros,
-// for changes of its bytes [from, to); an integer becomes text for that.
+// Edit returns the string in record r for modifying bytes [from, to), padding it with zeros if it is shorter than that.
+// An integer is first converted to text.
 func Edit(c *engine.Ctx, r data.Ref, from, to int) []byte {
 	if !c.KS.IsInt(r) {
 		return c.KS.EditString(&c.Key, r, from, to)

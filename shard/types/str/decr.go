@@ -13,7 +13,7 @@ var decrSpec = command.Spec{
 	Number:     73,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "Takes one from an integer",
+	Summary:    "Subtracts one from the integer stored at a key",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -30,7 +30,7 @@ var decrbySpec = command.Spec{
 	Number:     74,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "Takes a number from an integer",
+	Summary:    "Subtracts a number from the integer stored at a key",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -52,7 +52,7 @@ func decrby(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	if n == math.MinInt64 { // has no negative
+	if n == math.MinInt64 { // cannot be negated
 		c.Out.Error(errDecrOverflow)
 		return
 	}

@@ -1,4 +1,3 @@
-// Package str holds the commands on strings. A string is the value in its key's
-// record: raw bytes, or eight bytes where it is the canonical text of a 64-bit
-// integer.
+// Package str implements the string commands. A string is stored as the value of its key's record, either as raw bytes
+// or, if it is the canonical form of a 64-bit integer, as that integer in eight bytes.
 package str

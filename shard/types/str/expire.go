@@ -9,15 +9,15 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// expireOption is EX, PX, EXAT or PXAT with its number, as SET and GETEX take it.
+// expireOption is the EX, PX, EXAT or PXAT option of SET and GETEX, with its argument.
 type expireOption struct {
-	unit     int64 // milliseconds a step; 0: the option was not given
+	unit     int64 // milliseconds per unit; 0 if the option was not given
 	absolute bool
 	arg      []byte
 }
 
-// parse takes the option at argument i and the number after it. It fails on
-// other words, a missing number, and a second option that is not the same one.
+// parse parses the option at argument i and the number after it. It returns false for any other option, if the number
+// is missing, or if a different expiry option was already given.
 func (o *expireOption) parse(c *engine.Ctx, i int) bool {
 	if i+1 >= len(c.Args) {
 		return false
@@ -42,8 +42,7 @@ func (o *expireOption) parse(c *engine.Ctx, i int) bool {
 	return true
 }
 
-// at returns the expiry in Unix milliseconds, 0 without the option, or writes
-// the error.
+// at returns the expiry in Unix milliseconds, or 0 if the option was not given. On failure it writes the error reply.
 func (o *expireOption) at(c *engine.Ctx) (expiry int64, ok bool) {
 	if o.unit == 0 {
 		return 0, true
@@ -68,7 +67,7 @@ func (o *expireOption) at(c *engine.Ctx) (expiry int64, ok bool) {
 	return n, true
 }
 
-// writeString replies with the string in record r, or its absence.
+// writeString replies with the string in record r, or with null if r is 0.
 func writeString(c *engine.Ctx, r data.Ref) {
 	if r == 0 {
 		c.Out.Null()

@@ -10,7 +10,7 @@ var getSpec = command.Spec{
 	Number:     93,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "The value of a string",
+	Summary:    "Returns the string stored at a key",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,

@@ -10,7 +10,7 @@ var getdelSpec = command.Spec{
 	Number:     95,
 	Group:      command.GroupString,
 	Since:      "6.2.0",
-	Summary:    "The value of a string, which is removed",
+	Summary:    "Returns the string stored at a key and deletes the key",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Write | command.Fast,
@@ -23,7 +23,7 @@ var getdelSpec = command.Spec{
 }
 
 func getdel(c *engine.Ctx) {
-	c.KS.CountLookups = true // it reads, too
+	c.KS.CountLookups = true // this write also counts as a read
 	r, ok := c.FindString()
 	if !ok {
 		return

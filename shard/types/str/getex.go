@@ -11,7 +11,7 @@ var getexSpec = command.Spec{
 	Number:     96,
 	Group:      command.GroupString,
 	Since:      "6.2.0",
-	Summary:    "The value of a string, whose time to live may be changed",
+	Summary:    "Returns the string stored at a key and optionally changes its time to live",
 	Complexity: "O(1)",
 	Arity:      -2,
 	Flags:      command.Write | command.Fast,
@@ -37,7 +37,7 @@ func getex(c *engine.Ctx) {
 	if !ok {
 		return
 	}
-	c.KS.CountLookups = true // it reads, too
+	c.KS.CountLookups = true // this write also counts as a read
 	r, ok := c.FindString()
 	if !ok {
 		return

@@ -10,8 +10,8 @@ var getrangeSpec = command.Spec{
 	Number:     97,
 	Group:      command.GroupString,
 	Since:      "2.4.0",
-	Summary:    "The bytes of a string from one place to another",
-	Complexity: "O(N), N the bytes returned",
+	Summary:    "Returns the bytes of a string between two offsets",
+	Complexity: "O(N), where N is the number of bytes returned",
 	Arity:      4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatString,
@@ -29,8 +29,8 @@ var substrSpec = command.Spec{
 	Number:     213,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "GETRANGE under its old name",
-	Complexity: "O(N), N the bytes returned",
+	Summary:    "Deprecated alias of GETRANGE",
+	Complexity: "O(N), where N is the number of bytes returned",
 	Arity:      4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatString,
@@ -45,7 +45,7 @@ var substrSpec = command.Spec{
 	ReplacedBy: "`GETRANGE`",
 }
 
-// getrange is SUBSTR's handler too.
+// getrange also implements SUBSTR.
 func getrange(c *engine.Ctx) {
 	start, ok := c.Int(2)
 	if !ok {
@@ -69,8 +69,8 @@ func getrange(c *engine.Ctx) {
 	c.Out.Bulk(val[from:to])
 }
 
-// clip turns a range with both ends in it, negative ones counted from the end,
-// into indices of a string of n bytes.
+// clip converts an inclusive range into the range [from, to) of a string of n bytes. Negative indexes count from the
+// end.
 func clip(start, end, n int64) (from, to int64) {
 	if start < 0 && end < 0 && start > end {
 		return 0, 0

@@ -10,7 +10,7 @@ var getsetSpec = command.Spec{
 	Number:     98,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "Sets a string and answers the old value",
+	Summary:    "Sets a string and returns its previous value",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -22,11 +22,11 @@ var getsetSpec = command.Spec{
 		{Name: "value", Type: command.ArgString},
 	},
 	Deprecated: "6.2.0",
-	ReplacedBy: "`SET` and its `GET`",
+	ReplacedBy: "`SET` with `GET`",
 }
 
 func getset(c *engine.Ctx) {
-	c.KS.CountLookups = true // it reads, too
+	c.KS.CountLookups = true // this write also counts as a read
 	r, ok := c.FindString()
 	if !ok {
 		return

@@ -13,7 +13,7 @@ var incrSpec = command.Spec{
 	Number:     116,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "Adds one to an integer",
+	Summary:    "Adds one to the integer stored at a key",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -30,7 +30,7 @@ var incrbySpec = command.Spec{
 	Number:     117,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "Adds a number to an integer",
+	Summary:    "Adds a number to the integer stored at a key",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -51,7 +51,7 @@ func incrby(c *engine.Ctx) {
 	}
 }
 
-// addInt adds delta to the integer at the key, which counts as 0 if absent.
+// addInt adds delta to the integer at the key. A missing key counts as 0.
 func addInt(c *engine.Ctx, delta int64) {
 	r, ok := c.FindString()
 	if !ok {

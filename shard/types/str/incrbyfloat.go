@@ -13,7 +13,7 @@ var incrbyfloatSpec = command.Spec{
 	Number:     118,
 	Group:      command.GroupString,
 	Since:      "2.6.0",
-	Summary:    "Adds a number to a floating-point value",
+	Summary:    "Adds a number to the floating-point value stored at a key",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -36,7 +36,7 @@ func incrbyfloat(c *engine.Ctx) {
 		var scratch [maxIntText]byte
 		old, expiry = c.StringBytes(r, &scratch), c.KS.Expiry(r)
 	}
-	var buf [64]byte // is enough for most
+	var buf [64]byte // enough for most results
 	sum, err := num.AddLongDouble(buf[:0], old, c.Args[2])
 	switch err {
 	case nil:
@@ -47,7 +47,7 @@ func incrbyfloat(c *engine.Ctx) {
 		c.Out.Error(reply.ErrNotFloat)
 		return
 	}
-	// Redis keeps the text even where it is an integer's.
+	// Redis stores the result as text even if it is an integer.
 	copy(c.KS.PutString(&c.Key, r, keyspace.Raw, len(sum), expiry), sum)
 	c.Changed(engine.NotifyString, "incrbyfloat")
 	c.Out.Bulk(sum)

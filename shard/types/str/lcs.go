@@ -8,25 +8,25 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// The error texts of LCS.
+// Error replies of LCS.
 const (
 	errLCSBoth   reply.Error = "ERR If you want both the length and indexes, please just use IDX."
 	errLCSLong   reply.Error = "ERR String too long for LCS"
 	errLCSMemory reply.Error = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"
 )
 
-// LCS is the command of that name, once its strings have been read.
+// LCS is one execution of the LCS command, after both strings have been read.
 type LCS struct {
 	a, b                    []byte
 	length, index, matchLen bool
 	minMatch                int64
 }
 
-// lcsMatch is a part that both strings have: n bytes from a and b on.
+// lcsMatch is a common substring of n bytes, at offsets a and b of the two strings.
 type lcsMatch struct{ a, b, n int }
 
-// NewLCS returns the command for two strings and its options. It writes the error if they are wrong, or if the table of the
-// two would take more than most bytes.
+// NewLCS prepares the command for two strings and its options. It writes the error reply if the options are invalid, or
+// if the dynamic programming table would exceed maxBytes.
 func NewLCS(a, b []byte, options [][]byte, maxBytes int64, out *reply.Writer) (l *LCS, ok bool) {
 	l = &LCS{a: a, b: b}
 	if errReply := l.parse(options); errReply != "" {
@@ -37,7 +37,7 @@ func NewLCS(a, b []byte, options [][]byte, maxBytes int64, out *reply.Writer) (l
 		out.Error(errLCSLong)
 		return nil, false
 	}
-	// Redis's table has 4 bytes a cell; ours is smaller, but the limit is kept.
+	// Redis uses 4 bytes per cell. Troupe's table is smaller, but the same limit applies.
 	if cells := uint64(len(a)+1) * uint64(len(b)+1); cells > uint64(maxBytes)/4 {
 		out.Error(errLCSMemory)
 		return nil, false
@@ -45,13 +45,13 @@ func NewLCS(a, b []byte, options [][]byte, maxBytes int64, out *reply.Writer) (l
 	return l, true
 }
 
-// Work returns in how many reads of an element's time the command is carried out.
+// Cost returns the cost of the computation, measured in element reads.
 func (l *LCS) Cost() int {
 	const cellsPerElementCost = 16
 	return len(l.a) * len(l.b) / cellsPerElementCost
 }
 
-// Write writes the reply.
+// Write computes the result and writes the reply.
 func (l *LCS) Write(out *reply.Writer) {
 	length, dirs := lcsTable(l.a, l.b)
 	switch {
@@ -89,8 +89,8 @@ func (l *LCS) parse(options [][]byte) reply.Error {
 	return ""
 }
 
-// lcsTurns tells for each pair of prefixes, one bit a pair, whether the walk
-// back from it shortens the first string: the other prefix pair is no longer.
+// lcsDirections stores one bit per pair of prefixes. The bit is set if backtracking from that pair shortens the first
+// string, because doing so keeps a longer subsequence.
 type lcsDirections struct {
 	bits  []uint64
 	width int
@@ -106,7 +106,7 @@ func (t *lcsDirections) has(i, j int) bool {
 	return t.bits[at/64]>>(at%64)&1 != 0
 }
 
-// lcsTable returns the length of the longest common subsequence and the way to it.
+// lcsTable returns the length of the longest common subsequence and the directions for reconstructing it.
 func lcsTable(a, b []byte) (length int, dirs *lcsDirections) {
 	dirs = &lcsDirections{bits: make([]uint64, (len(a)*len(b)+63)/64), width: len(b)}
 	above, current := make([]uint32, len(b)+1), make([]uint32, len(b)+1)
@@ -127,7 +127,7 @@ func lcsTable(a, b []byte) (length int, dirs *lcsDirections) {
 	return int(above[len(b)]), dirs
 }
 
-// lcsMatches walks back from the ends and returns the common parts, last first.
+// lcsMatches backtracks from the ends of both strings and returns the common substrings, last first.
 func lcsMatches(a, b []byte, dirs *lcsDirections) (matches []lcsMatch) {
 	i, j := len(a), len(b)
 	run := lcsMatch{}

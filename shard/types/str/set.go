@@ -12,13 +12,13 @@ var setSpec = command.Spec{
 	Number:     190,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "Sets a string, perhaps on a condition and with a time to live",
+	Summary:    "Stores a string at a key, with an optional condition and time to live",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM,
 	ACL:        command.CatString,
 	Keys: []command.KeySpec{
-		{Access: command.RW | command.Access | command.Update | command.VariableFlags, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "Reads the old value where GET is given"},
+		{Access: command.RW | command.Access | command.Update | command.VariableFlags, Begin: command.Begin{Index: 1}, Find: command.Find{Step: 1}, Notes: "Reads the old value if GET is given"},
 	},
 	Route: command.RouteSingle,
 	Args: []command.Arg{
@@ -41,11 +41,11 @@ var setSpec = command.Spec{
 		{Since: "2.6.12", What: "Takes `EX`, `PX`, `NX` and `XX`."},
 		{Since: "6.0.0", What: "Takes `KEEPTTL`."},
 		{Since: "6.2.0", What: "Takes `GET`, `EXAT` and `PXAT`."},
-		{Since: "7.0.0", What: "`NX` and `GET` go together."},
+		{Since: "7.0.0", What: "`NX` and `GET` can be combined."},
 	},
 }
 
-// setOptions are what follows key and value.
+// setOptions holds the options that follow the key and value of SET.
 type setOptions struct {
 	nx, xx, get, keepTTL bool
 	expire               expireOption

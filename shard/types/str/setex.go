@@ -10,7 +10,7 @@ var setexSpec = command.Spec{
 	Number:     192,
 	Group:      command.GroupString,
 	Since:      "2.0.0",
-	Summary:    "Sets a string that lives for so many seconds",
+	Summary:    "Stores a string with a time to live in seconds",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.Write | command.DenyOOM,
@@ -29,7 +29,7 @@ var psetexSpec = command.Spec{
 	Number:     154,
 	Group:      command.GroupString,
 	Since:      "2.6.0",
-	Summary:    "Sets a string that lives for so many milliseconds",
+	Summary:    "Stores a string with a time to live in milliseconds",
 	Complexity: "O(1)",
 	Arity:      4,
 	Flags:      command.Write | command.DenyOOM,
@@ -47,7 +47,7 @@ func setex(c *engine.Ctx) { setWithTTL(c, 1000) }
 
 func psetex(c *engine.Ctx) { setWithTTL(c, 1) }
 
-// setFor sets a string with a time to live of argument 2 times unit milliseconds.
+// setWithTTL stores a string with a TTL of argument 2 × unit milliseconds.
 func setWithTTL(c *engine.Ctx, unit int64) {
 	expire := expireOption{unit: unit, arg: c.Args[2]}
 	expiry, ok := expire.at(c)

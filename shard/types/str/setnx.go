@@ -10,7 +10,7 @@ var setnxSpec = command.Spec{
 	Number:     193,
 	Group:      command.GroupString,
 	Since:      "1.0.0",
-	Summary:    "Sets a string if the key is not there",
+	Summary:    "Stores a string unless the key already exists",
 	Complexity: "O(1)",
 	Arity:      3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,

@@ -7,9 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// The steps of MGET, MSET, MSETNX, LCS and BITOP. Their key is argument 1 of whatever part
-// of the command's own arguments the step is given, so that no list of arguments
-// is built.
+// This file implements the steps behind MGET, MSET, MSETNX, LCS and BITOP. Each step finds its key in argument 1 and
+// ignores argument 0, so a program can pass a subslice of its own arguments instead of building a new list.
 
 var plainGetSpec = command.Spec{
 	Name: "~get", Number: 279, Group: command.GroupString, Arity: 2,
@@ -18,7 +17,7 @@ var plainGetSpec = command.Spec{
 	Route: command.RouteSingle,
 }
 
-// plainGet is GET that answers null for other types too.
+// plainGet is like GET but replies with null for keys of other types.
 func plainGet(c *engine.Ctx) {
 	r := c.Find()
 	if r != 0 && c.KS.Kind(r) != keyspace.String {
@@ -40,7 +39,7 @@ func plainSet(c *engine.Ctx) {
 	c.Changed(engine.NotifyString, "set")
 }
 
-// ~text replies with the string, null if there is none, WRONGTYPE for others.
+// ~text replies with the string, with null if the key does not exist, or with WRONGTYPE if it holds another type.
 var textSpec = command.Spec{
 	Name: "~text", Number: 306, Group: command.GroupString, Arity: 2,
 	Flags: command.ReadOnly | command.Internal,
@@ -61,7 +60,7 @@ func text(c *engine.Ctx) {
 	}
 }
 
-// ~settext is ~set that never makes an integer of its value, as BITOP stores.
+// ~settext is like ~set but never uses the integer encoding. BITOP stores its result with it.
 var setTextSpec = command.Spec{
 	Name: "~settext", Number: 300, Group: command.GroupString, Arity: 3,
 	Flags: command.Write | command.DenyOOM | command.Internal,

@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{
 	{Spec: &appendSpec, Run: appendTo},
 	{Spec: &decrSpec, Run: decr},
@@ -39,8 +39,8 @@ var Commands = []engine.Command{
 // maxIntText is the length of the longest canonical integer.
 const maxIntText = 20
 
-// Put makes val the value of the key, whose present record is r (0: none), as
-// an integer where its text is canonical. expiry 0 means none.
+// Put stores val at the key, using the integer encoding if val is a canonical integer. r is the key's current record,
+// or 0. An expiry of 0 means none.
 func Put(c *engine.Ctx, r data.Ref, val []byte, expiry int64) {
 	if len(val) <= maxIntText {
 		if n, ok := num.ParseInt(val); ok {

@@ -118,7 +118,7 @@ func TestTTLPreservation(t *testing.T) {
 		h.Do(line)
 		h.Now += 100
 		if gone := h.Do("GET k") == "$-1"; gone != kept {
-			t.Errorf("%s: expiry kept %v, want %v", line, gone, kept)
+			t.Errorf("%s: TTL preserved = %v, want %v", line, gone, kept)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func TestStringLimit(t *testing.T) {
 	h.Expect("GET k", "$5 abcdx")
 }
 
-// TestRollback runs random commands under a journal and undoes them.
+// TestRollback runs random commands under a journal and verifies that rollback restores the original state.
 func TestRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		h := enginetest.New(t, str.Commands)
@@ -153,7 +153,7 @@ func TestRollback(t *testing.T) {
 	})
 }
 
-// draw returns a random writing command on a few keys.
+// drawCommand returns a random write command on one of two keys.
 func drawCommand(rt *rapid.T) []string {
 	key := rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key")
 	val := rapid.SampledFrom([]string{"", "1", "-77", "text", strings.Repeat("x", 40), strings.Repeat("y", 5000), "1.5"}).Draw(rt, "value")
@@ -223,14 +223,14 @@ func TestIntegerEncoding(t *testing.T) {
 	for _, text := range []string{"0", "-1", fmt.Sprint(math.MaxInt64), fmt.Sprint(math.MinInt64)} {
 		h.DoArgs("SET", "k", text)
 		if !strings.Contains(h.Snapshot(), "int=true") {
-			t.Errorf("%s is not kept as an integer", text)
+			t.Errorf("%s is not stored as an integer", text)
 		}
 		h.Expect("GET k", fmt.Sprintf("$%d %s", len(text), text))
 	}
 	for _, text := range []string{"", "-0", "+1", " 1", "1 ", "007", "9223372036854775808", "1e3"} {
 		h.DoArgs("SET", "k", text)
 		if !strings.Contains(h.Snapshot(), "int=false") {
-			t.Errorf("%q is kept as an integer", text)
+			t.Errorf("%q is stored as an integer", text)
 		}
 	}
 }

@@ -12,7 +12,7 @@ var strlenSpec = command.Spec{
 	Number:     211,
 	Group:      command.GroupString,
 	Since:      "2.2.0",
-	Summary:    "The length of a string",
+	Summary:    "Returns the length of a string in bytes",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,
@@ -36,7 +36,7 @@ func strlen(c *engine.Ctx) {
 	c.Out.Int(int64(stringLen(c, r)))
 }
 
-// stringLen returns the length of the text of the string in record r.
+// stringLen returns the length of the string in record r, as seen by clients.
 func stringLen(c *engine.Ctx, r data.Ref) int {
 	if c.KS.IsInt(r) {
 		n, _ := c.IntOf(r)

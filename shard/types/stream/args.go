@@ -7,27 +7,27 @@ import (
 )
 
 const (
-	// ErrID is the answer to what is no ID.
+	// ErrID is the reply to a malformed ID.
 	ErrID reply.Error = "ERR Invalid stream ID specified as stream command argument"
 
 	errFrom reply.Error = "ERR invalid start ID for the interval"
 	errTo   reply.Error = "ERR invalid end ID for the interval"
 )
 
-// find returns the key's stream, nil if there is no key. If the key holds another type it writes the error.
+// find returns the key's stream, or nil if the key does not exist. If the key holds another type, it writes the error.
 func find(c *engine.Ctx) (s *Stream, ok bool) {
 	s, _, ok = engine.Object[*Stream](c)
 	return s, ok
 }
 
-// create makes an empty stream the value of the key, which does not exist.
+// create stores an empty stream at the key, which must not exist.
 func create(c *engine.Ctx) *Stream {
 	s := newStream(c.KS)
 	c.KS.PutObject(&c.Key, 0, s, 0)
 	return s
 }
 
-// readID reads argument i, or writes the error.
+// parseIDArg parses argument i as an ID. On failure it writes the error reply.
 func parseIDArg(c *engine.Ctx, i int) (id ID, ok bool) {
 	if id, ok = ParseID(c.Args[i], 0); !ok {
 		c.Out.Error(ErrID)
@@ -35,7 +35,7 @@ func parseIDArg(c *engine.Ctx, i int) (id ID, ok bool) {
 	return id, ok
 }
 
-// readIDs reads the arguments from i on, or writes the error.
+// parseIDArgs parses all arguments starting at i as IDs. On failure it writes the error reply.
 func parseIDArgs(c *engine.Ctx, i int) (ids []ID, ok bool) {
 	ids = make([]ID, 0, len(c.Args)-i)
 	for ; i < len(c.Args); i++ {
@@ -48,12 +48,13 @@ func parseIDArgs(c *engine.Ctx, i int) (ids []ID, ok bool) {
 	return ids, true
 }
 
-// readFrom reads argument i as the start of a range, "(" before it leaves it out, or writes the error.
+// parseRangeStart parses argument i as the start of a range, which is exclusive if prefixed with "(". On failure it
+// writes the error reply.
 func parseRangeStart(c *engine.Ctx, i int) (ID, bool) {
 	return parseRangeBound(c, i, 0, ID.Next, errFrom)
 }
 
-// readTo reads argument i as the end of a range, or writes the error.
+// parseRangeEnd is like parseRangeStart for the end of a range.
 func parseRangeEnd(c *engine.Ctx, i int) (ID, bool) {
 	return parseRangeBound(c, i, maxID.Seq, ID.prev, errTo)
 }
@@ -78,13 +79,13 @@ func parseRangeBound(c *engine.Ctx, i int, seq uint64, adjacent func(ID) (ID, bo
 	return id, ok
 }
 
-// readCount reads argument i, or writes the error. Negative numbers are 0.
+// parseCount parses argument i as a count, treating negative values as 0. On failure it writes the error reply.
 func parseCount(c *engine.Ctx, i int) (n int64, ok bool) {
 	n, ok = c.Int(i)
 	return max(n, 0), ok
 }
 
-// readNumber reads argument i, or writes the error.
+// parseNumber parses argument i as an integer. On failure it writes errReply.
 func parseNumber(c *engine.Ctx, i int, errReply reply.Error) (n int64, ok bool) {
 	if n, ok = num.ParseInt(c.Args[i]); !ok {
 		c.Out.Error(errReply)
@@ -92,24 +93,24 @@ func parseNumber(c *engine.Ctx, i int, errReply reply.Error) (n int64, ok bool) 
 	return n, ok
 }
 
-// errNoGroup is the answer where a group or its key is missing.
+// errNoGroup returns the error for a missing key or group.
 func errNoGroup(key, group []byte) reply.Error {
 	return reply.Error("NOGROUP No such key '" + reply.Text(key) + "' or consumer group '" + reply.Text(group) + "'")
 }
 
-// errNoGroupOf is the answer where the key is there.
+// errNoGroupForKey returns the error for a missing group of an existing key.
 func errNoGroupForKey(key, group []byte) reply.Error {
 	return reply.Error("NOGROUP No such consumer group '" + reply.Text(group) + "' for key name '" + reply.Text(key) + "'")
 }
 
-// MaxName is the most bytes that the name of a group or a consumer may have, because the undo journal and the
+// MaxName is the maximum length in bytes of a group or consumer name. The limit exists because the undo journal and the
 // replication log repeat both names for every pending entry.
 const MaxName = 1024
 
-// ErrLongName is the response to a name that exceeds MaxName.
+// ErrLongName is the reply to a name longer than MaxName.
 const ErrLongName reply.Error = "ERR the name of a consumer group or consumer may have at most 1024 bytes"
 
-// checkName reports whether argument i may be a name, and writes the error if not.
+// checkName reports whether argument i is a valid group or consumer name, and writes the error if it is not.
 func checkName(c *engine.Ctx, i int) bool {
 	if len(c.Args[i]) > MaxName {
 		c.Out.Error(ErrLongName)

@@ -2,7 +2,7 @@ package stream
 
 import "github.com/troupedb/troupe/shard/engine"
 
-// Commands are the commands on one stream, and the steps of those on several.
+// Commands lists the single-key stream commands and the steps behind the multi-key ones.
 var Commands = []engine.Command{
 	{Spec: &xackSpec, Run: xack},
 	{Spec: &xaddSpec, Run: xadd},

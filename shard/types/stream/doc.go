@@ -1,8 +1,9 @@
-// Package stream holds streams and their commands.
+// Package stream implements streams and their commands.
 //
-// A Stream has its entries in nodes, which are records of the arena, and its consumer groups. It has no small
-// form. For copies and records it is a sequence of named parts: its state, each entry, each group, consumer and
-// pending entry (parts.go). Every change of one of them is a method of Stream, which reports it first.
+// A Stream consists of its entries and its consumer groups. The entries are stored in nodes, which are arena records.
+// There is no separate compact encoding. For snapshots and the change log, a stream is a sequence of named parts: its
+// state, and each entry, group, consumer and pending entry. Every change to a part goes through a method of Stream,
+// which reports it to the keyspace first.
 //
-// XREAD and XREADGROUP are programs of the coordinator; the steps that they take are in step.go.
+// XREAD and XREADGROUP are implemented in package programs, using steps that this package provides.
 package stream

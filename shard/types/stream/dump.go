@@ -1,11 +1,11 @@
 package stream
 
-// What the format of RDB files needs of a stream.
+// This file exposes the parts of a stream that package rdb needs.
 
-// Nodes returns how many nodes of entries the stream has.
+// Nodes returns the number of nodes that hold the stream's entries.
 func (s *Stream) Nodes() int { return len(s.entries.all) }
 
-// Node returns the ID that node i begins with, the names of the fields that its first entry had, and its entries.
+// Node returns the base ID of node i, the field names of its original first entry, and its entries.
 func (s *Stream) Node(i int) (base ID, names [][]byte, entries []Entry) {
 	n := &s.entries.all[i]
 	r := s.entries.read(n)
@@ -21,33 +21,33 @@ func (s *Stream) Node(i int) (base ID, names [][]byte, entries []Entry) {
 	return n.base, names, entries
 }
 
-// Same tells whether the entry has the names of its node.
+// SameFields reports whether the entry uses the field names in its node's header.
 func (e *Entry) SameFields() bool { return e.names != nil }
 
-// State returns what a stream knows of the entries that it has, and had.
+// State returns the stream's metadata.
 func (s *Stream) State() State {
 	return State{Entries: s.entries.n, First: s.entries.edgeID(false), Last: s.last, Deleted: s.deleted, Added: s.added}
 }
 
-// State is what a stream knows of its entries: how many there are, the first, the last that was added, the greatest
-// that was deleted, and how many were added.
+// State is a stream's metadata: the number of entries, the first ID, the last ID added, the greatest ID deleted, and
+// the total number of entries ever added.
 type State struct {
 	Entries              int
 	First, Last, Deleted ID
 	Added                int64
 }
 
-// Groups takes the consumer groups of a stream in their order in RDB files.
+// GroupVisitor receives a stream's consumer groups in the order in which RDB files store them.
 type GroupVisitor interface {
 	Count(groups int)
 	Group(name string, last ID, read int64, pending int)
 	Pending(id ID, time, count int64)
 	Consumers(n int)
 	Consumer(name string, seen int64, pending int)
-	ConsumerPending(id ID) // a pending entry of the consumer
+	ConsumerPending(id ID) // a pending entry of the current consumer
 }
 
-// Tell gives all groups to to.
+// VisitGroups passes all consumer groups to visitor.
 func (s *Stream) VisitGroups(visitor GroupVisitor) {
 	visitor.Count(len(s.groups))
 	for _, g := range s.groups {
@@ -67,38 +67,38 @@ func (s *Stream) VisitGroups(visitor GroupVisitor) {
 	}
 }
 
-// Builder makes the parts of a stream that comes from elsewhere. What its methods return is valid until the next
-// call.
+// Builder encodes the parts of a stream that is being imported. The slices that its methods return are valid until the
+// next call.
 type Builder struct {
 	text  partEncoder
 	group group
 }
 
-// State returns the part with what a stream knows of its entries.
+// State returns the part that holds the stream's metadata.
 func (b *Builder) State(st *State) (name, val []byte) {
 	return stateName, b.text.stateValue(&state{st.Last, st.Deleted, st.Added})
 }
 
-// Entry returns the part of an entry. texts are names and values, as AppendText has appended them.
+// Entry returns the part for an entry. texts holds alternating field names and values, encoded with AppendText.
 func (b *Builder) Entry(id ID, texts []byte) (name, val []byte) { return b.text.entryName(id), texts }
 
-// AppendText appends the name or the value of a field.
+// AppendText appends a field name or value in the encoding that Builder.Entry expects.
 func AppendText(dst, text []byte) []byte { return appendText(dst, text) }
 
-// Group returns the part of a group. The next parts are its.
+// Group returns the part for a group. Subsequent consumers and pending entries belong to this group.
 func (b *Builder) Group(partName string, last ID, read int64) (name, val []byte) {
 	b.group = group{name: partName, lastDelivered: last, entriesRead: read}
 	return b.text.groupName([]byte(partName)), b.text.groupValue(&b.group)
 }
 
-// Consumer returns the part of a consumer.
+// Consumer returns the part for a consumer.
 func (b *Builder) Consumer(partName string, seen int64) (name, val []byte) {
 	g := &b.group
 	g.byNumber = []*consumer{{name: partName, seen: seen}}
 	return b.text.consumerName(g, []byte(partName)), b.text.consumerValue(g.byNumber[0])
 }
 
-// Pending returns the part of an entry that is pending for the last consumer.
+// Pending returns the part for a pending entry of the most recent consumer.
 func (b *Builder) Pending(id ID, time, count int64) (name, val []byte) {
 	g := &b.group
 	return b.text.pendingName(g, id), b.text.pendingValue(g, &delivery{time: time, count: count})

@@ -11,47 +11,47 @@ import (
 // group is a consumer group.
 type group struct {
 	name          string
-	lastDelivered ID    // delivered
-	entriesRead   int64 // entries, see unknown
-	// pending are the entries that were delivered and not acknowledged.
+	lastDelivered ID
+	entriesRead   int64 // may be unknown
+	// pending holds the entries that were delivered but not yet acknowledged.
 	pending   index[delivery]
-	consumers []*consumer // by name
-	byNumber  []*consumer // by number; nil: it is free
+	consumers []*consumer // sorted by name
+	byNumber  []*consumer // indexed by consumer number; nil marks a free number
 	// consumerBytes is the sum of heapBytes over the consumers.
 	consumerBytes int64
 }
 
 const pointerBytes = int64(unsafe.Sizeof(&group{}))
 
-// heapBytes returns the memory of the group, with its consumers and pending entries.
+// heapBytes returns the memory used by the group, including its consumers and pending entries.
 func (g *group) heapBytes() int64 {
 	return data.HeapSize(unsafe.Sizeof(*g)) + data.HeapSize(uintptr(len(g.name))) + g.pending.heapBytes() +
 		int64(cap(g.consumers)+cap(g.byNumber))*pointerBytes + g.consumerBytes
 }
 
-// heapBytes returns the memory of the consumer, with its index of pending entries.
+// heapBytes returns the memory used by the consumer, including its index of pending entries.
 func (c *consumer) heapBytes() int64 {
 	return data.HeapSize(unsafe.Sizeof(*c)) + data.HeapSize(uintptr(len(c.name))) + c.pending.heapBytes()
 }
 
-// unknown is how many entries a group has read if that is not known.
+// unknown marks a counter, such as entriesRead, whose value is not known.
 const unknown = -1
 
-// delivery is how an entry was delivered.
+// delivery is the delivery state of a pending entry.
 type delivery struct {
-	time        int64 // the last, Unix milliseconds
+	time        int64 // last delivery, in Unix milliseconds
 	count       int64
-	consumerNum int // number of the consumer
+	consumerNum int // index in group.byNumber
 }
 
 type consumer struct {
 	name    string
 	number  int
-	seen    int64 // Unix milliseconds
+	seen    int64 // in Unix milliseconds
 	pending index[struct{}]
 }
 
-// groups are in the order of their names.
+// groups is a list of groups, sorted by name.
 type groups []*group
 
 func (s groups) find(name []byte) *group {
@@ -76,7 +76,7 @@ func (g *group) consumerAt(name []byte) (i int, found bool) {
 	return slices.BinarySearchFunc(g.consumers, string(name), func(c *consumer, name string) int { return cmp.Compare(c.name, name) })
 }
 
-// The methods below change a group without a report: see Stream's.
+// The methods below modify a group without reporting the change. Use them through the methods of Stream.
 
 func (g *group) addConsumer(name []byte) *consumer {
 	i, found := g.consumerAt(name)
@@ -104,7 +104,7 @@ func (g *group) dropConsumer(c *consumer) {
 	g.consumerBytes -= c.heapBytes()
 }
 
-// deliver sets how a pending entry was delivered.
+// deliver sets the delivery state of a pending entry.
 func (g *group) deliver(id ID, d delivery) {
 	if old := g.pending.get(id); old != nil && old.consumerNum != d.consumerNum {
 		g.unassign(id, g.byNumber[old.consumerNum])
@@ -123,7 +123,7 @@ func (g *group) drop(id ID) {
 	}
 }
 
-// unassign removes an entry from those that are pending for a consumer.
+// unassign removes an entry from a consumer's pending entries.
 func (g *group) unassign(id ID, c *consumer) {
 	g.consumerBytes -= c.pending.heapBytes()
 	c.pending.drop(id)

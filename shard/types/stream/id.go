@@ -8,16 +8,16 @@ import (
 	"strconv"
 )
 
-// ID names an entry: the Unix time in milliseconds at which it was added, and a number.
+// ID identifies an entry. It consists of a Unix time in milliseconds and a sequence number.
 type ID struct{ Ms, Seq uint64 }
 
-// maxID is the last possible ID.
+// maxID is the greatest possible ID.
 var maxID = ID{math.MaxUint64, math.MaxUint64}
 
-// idBytes is the length of an ID in names of parts.
+// idBytes is the size of an encoded ID in a part name.
 const idBytes = 16
 
-// Compare orders IDs.
+// Compare returns -1, 0 or +1 if a is less than, equal to or greater than b.
 func (a ID) Compare(b ID) int {
 	if a.Ms != b.Ms {
 		return cmp.Compare(a.Ms, b.Ms)
@@ -25,7 +25,7 @@ func (a ID) Compare(b ID) int {
 	return cmp.Compare(a.Seq, b.Seq)
 }
 
-// Next returns the ID behind a; false: there is none.
+// Next returns the successor of a, or false if a is the greatest ID.
 func (a ID) Next() (ID, bool) {
 	if a == maxID {
 		return ID{}, false
@@ -36,7 +36,7 @@ func (a ID) Next() (ID, bool) {
 	return a, true
 }
 
-// prev returns the ID before a; false: there is none.
+// prev returns the predecessor of a, or false if a is the smallest ID.
 func (a ID) prev() (ID, bool) {
 	if a == (ID{}) {
 		return maxID, false
@@ -47,17 +47,17 @@ func (a ID) prev() (ID, bool) {
 	return a, true
 }
 
-// Append appends the text of the ID.
+// Append appends the ID in its text form.
 func (a ID) Append(dst []byte) []byte {
 	return strconv.AppendUint(append(strconv.AppendUint(dst, a.Ms, 10), '-'), a.Seq, 10)
 }
 
-// pack appends the ID so that the bytes have the order of IDs.
+// pack appends the ID in a binary form whose byte order matches the order of IDs.
 func (a ID) pack(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, a.Ms), a.Seq)
 }
 
-// byteAt returns byte i of what pack appends.
+// byteAt returns byte i of the form that pack appends.
 func (a ID) byteAt(i int) byte {
 	if i < 8 {
 		return byte(a.Ms >> (56 - 8*i))
@@ -69,10 +69,10 @@ func unpackID(b []byte) ID {
 	return ID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
 }
 
-// maxIDText is the longest text of an ID, in bytes, zeros included.
+// maxIDText is the maximum length in bytes of an ID in text form, including leading zeros.
 const maxIDText = 127
 
-// ParseID reads an ID. seq is for a text without a second number.
+// ParseID parses an ID. seq is the sequence number to use if the text has none.
 func ParseID(text []byte, seq uint64) (id ID, ok bool) {
 	if len(text) > maxIDText {
 		return id, false
@@ -87,7 +87,7 @@ func ParseID(text []byte, seq uint64) (id ID, ok bool) {
 	return id, ok
 }
 
-// parseBound is ParseID that also takes - and +, the first and the last possible ID.
+// parseBound is like ParseID but also accepts "-" and "+" for the smallest and the greatest ID.
 func parseBound(text []byte, seq uint64) (id ID, ok bool) {
 	switch string(text) {
 	case "-":
@@ -98,7 +98,7 @@ func parseBound(text []byte, seq uint64) (id ID, ok bool) {
 	return ParseID(text, seq)
 }
 
-// parseUint reads a number as C's strtoull does: blanks and a sign may stand before it.
+// parseUint parses a number like C's strtoull, which accepts leading white space and a sign.
 func parseUint(text []byte) (n uint64, ok bool) {
 	if i := bytes.IndexByte(text, 0); i >= 0 {
 		text = text[:i]
@@ -118,7 +118,7 @@ func parseUint(text []byte) (n uint64, ok bool) {
 	}
 	if negative {
 		if signed && text[0] != '0' && n <= 1<<63 {
-			return 0, false // it is read as a signed number first
+			return 0, false // Redis first tries to parse it as a signed number
 		}
 		n = -n
 	}

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 )
 
-// index is a map from IDs to T, in the order of the IDs. It keeps them in blocks, so that a change moves
-// few of them. T has no pointers, so the collector does not look into blocks.
+// index is an ordered map from IDs to T. It stores its items in blocks, so that an insert or delete moves few of them.
+// T contains no pointers, so the garbage collector does not scan the blocks.
 type index[T any] struct {
 	blocks [][]item[T]
 	n      int
@@ -38,10 +38,10 @@ type item[T any] struct {
 	val T
 }
 
-// maxBlock is how many items a block has at most.
+// maxBlock is the maximum number of items in a block.
 const maxBlock = 128
 
-// seek returns the place of the first item that is not before id, and whether it is id's.
+// seek returns the position of the first item whose ID is at least id, and reports whether it equals id.
 func (x *index[T]) seek(id ID) (p indexPos, found bool) {
 	p.block, _ = slices.BinarySearchFunc(x.blocks, id, func(b []item[T], id ID) int { return b[len(b)-1].id.Compare(id) })
 	if p.block == len(x.blocks) {
@@ -51,10 +51,10 @@ func (x *index[T]) seek(id ID) (p indexPos, found bool) {
 	return p, found
 }
 
-// place is where an item is in an index. A change of the index ends its use.
+// indexPos is the position of an item in an index. Any modification of the index invalidates it.
 type indexPos struct{ block, at int }
 
-// at returns the item at a place, nil behind the last one.
+// at returns the item at p, or nil if p is past the last item.
 func (x *index[T]) at(p indexPos) *item[T] {
 	if p.block == len(x.blocks) {
 		return nil
@@ -62,7 +62,7 @@ func (x *index[T]) at(p indexPos) *item[T] {
 	return &x.blocks[p.block][p.at]
 }
 
-// after returns the next place.
+// after returns the position that follows p.
 func (x *index[T]) after(p indexPos) indexPos {
 	if p.at++; p.at == len(x.blocks[p.block]) {
 		return indexPos{p.block + 1, 0}
@@ -70,7 +70,7 @@ func (x *index[T]) after(p indexPos) indexPos {
 	return p
 }
 
-// get returns the value of an ID, nil if there is none.
+// get returns the value for id, or nil if there is none.
 func (x *index[T]) get(id ID) *T {
 	if p, found := x.seek(id); found {
 		return &x.at(p).val
@@ -78,13 +78,13 @@ func (x *index[T]) get(id ID) *T {
 	return nil
 }
 
-// last returns the last ID. The index must not be empty.
+// last returns the greatest ID. The index must not be empty.
 func (x *index[T]) last() ID {
 	b := x.blocks[len(x.blocks)-1]
 	return b[len(b)-1].id
 }
 
-// put sets the value of an ID.
+// put sets the value for id.
 func (x *index[T]) put(id ID, val T) {
 	p, found := x.seek(id)
 	if found {
@@ -111,7 +111,7 @@ func (x *index[T]) put(id ID, val T) {
 	x.setBlock(p.block, slices.Insert(x.blocks[p.block], p.at, item[T]{id, val}))
 }
 
-// drop removes an ID, if it is there.
+// drop removes id if it is present.
 func (x *index[T]) drop(id ID) {
 	p, found := x.seek(id)
 	if !found {
@@ -129,8 +129,8 @@ func (x *index[T]) drop(id ID) {
 	}
 }
 
-// each calls f with the items from the first that is not before from, until it returns false. f may change
-// values, but not the index.
+// each calls f with the items whose IDs are at least from, in order, until f returns false. f may modify values but not
+// the index itself.
 func (x *index[T]) each(from ID, f func(id ID, val *T) bool) {
 	p, _ := x.seek(from)
 	for i := x.at(p); i != nil && f(i.id, &i.val); i = x.at(p) {

@@ -1,6 +1,6 @@
 package stream
 
-// lag returns how many entries a group has not read yet; false: that is not known.
+// lag returns the number of entries that a group has not read yet. ok is false if that cannot be determined.
 func (s *Stream) lag(g *group) (n int64, ok bool) {
 	if s.added == 0 {
 		return 0, true
@@ -12,12 +12,12 @@ func (s *Stream) lag(g *group) (n int64, ok bool) {
 	return s.added - read, read != unknown
 }
 
-// deletedFrom tells whether an entry may have been deleted that was at id or behind it.
+// hasTombstonesFrom reports whether an entry at or after id may have been deleted.
 func (s *Stream) hasTombstonesFrom(id ID) bool {
 	return s.entries.n > 0 && s.deleted != (ID{}) && s.entries.edgeID(false).Compare(s.deleted) <= 0 && id.Compare(s.deleted) <= 0
 }
 
-// addedUpTo returns how many entries the stream had when id was its last, or unknown.
+// entriesAddedUpTo returns the number of entries that had been added when id was the last ID, or unknown.
 func (s *Stream) entriesAddedUpTo(id ID) int64 {
 	switch at := id.Compare(s.last); {
 	case s.added == 0:

@@ -2,21 +2,22 @@ package stream
 
 import "github.com/troupedb/troupe/shard/data/listpack"
 
-// Redis has the entries of a node in a listpack, and begins another node when that gets too long. What XTRIM with ~ removes,
-// and XINFO tells, goes by these nodes. So each node here knows how long the listpack would be:
+// Redis stores the entries of a node in a listpack, and starts a new node when that listpack grows too large. Node
+// boundaries are visible through XINFO and through XTRIM with ~, so each node tracks the size that its listpack would
+// have:
 //
-//	entries, removed entries, number of fields, their names, 0
-//	flags, ms and seq beyond the base's, [number of fields], [names and] values, number of elements: for each entry
+//	header: live entries, removed entries, number of fields, field names, 0
+//	entry:  flags, ms and seq relative to the base, [number of fields], [names and] values, element count
 //
-// Entries that are removed stay in it.
+// Removed entries remain in the listpack.
 
-// packed is the length of the node's listpack.
+// listpackSize returns the size of the listpack that Redis would use for the node.
 func (n *node) listpackSize() int {
 	const header, end = 6, 1
 	return header + end + listpackIntSize(uint64(n.count)) + listpackIntSize(uint64(n.removed)) + int(n.packBytes)
 }
 
-// packedInt is the length of an integer; one beyond 2^63 is negative there.
+// listpackIntSize returns the encoded size of an integer. Values of 2^63 and above are stored as negative numbers.
 func listpackIntSize(v uint64) int {
 	e := listpack.Int(int64(v))
 	return e.Size()
@@ -27,7 +28,7 @@ func listpackStringSize(b []byte) int {
 	return e.Size()
 }
 
-// packedHead is the length of the names that a node begins with.
+// listpackHeaderSize returns the encoded size of the field names at the start of a node.
 func listpackHeaderSize(head []byte) uint32 {
 	fields := uvarint(&head)
 	n := listpackIntSize(fields) + listpackIntSize(0)
@@ -39,7 +40,7 @@ func listpackHeaderSize(head []byte) uint32 {
 	return uint32(n)
 }
 
-// packedEntry is the length of an entry, without names if those are the same as the node's.
+// listpackEntrySize returns the encoded size of an entry. If same is true, the field names are omitted.
 func listpackEntrySize(same bool, base, id ID, pairs [][]byte) uint32 {
 	fields := uint64(len(pairs) / 2)
 	elements := fields + 3

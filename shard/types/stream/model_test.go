@@ -16,7 +16,7 @@ func drawID(t *rapid.T) ID {
 
 func sortedIDs[T any](m map[ID]T) []ID { return slices.SortedFunc(maps.Keys(m), ID.Compare) }
 
-// An index is a sorted map.
+// TestIndexModel compares an index with a sorted map.
 func TestIndexModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var x index[int]
@@ -35,14 +35,14 @@ func TestIndexModel(t *testing.T) {
 		var got []ID
 		x.each(from, func(id ID, val *int) bool {
 			if *val != model[id] {
-				t.Fatalf("%v is %d, not %d", id, *val, model[id])
+				t.Fatalf("%v is %d, want %d", id, *val, model[id])
 			}
 			got = append(got, id)
 			return true
 		})
 		want := slices.DeleteFunc(sortedIDs(model), func(id ID) bool { return id.Compare(from) < 0 })
 		if x.n != len(model) || !slices.Equal(got, want) {
-			t.Fatalf("%d items, from %v on %v, want %d, %v", x.n, from, got, len(model), want)
+			t.Fatalf("%d items; iterating from %v gives %v, want %d items and %v", x.n, from, got, len(model), want)
 		}
 	})
 }
@@ -62,7 +62,7 @@ func textOf(e *Entry) string {
 	return text
 }
 
-// Nodes are a sorted map, however entries come and go.
+// TestNodesModel compares nodes with a sorted map under random insertions and removals.
 func TestNodesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ks := keyspace.New(0, 1, 1)
@@ -82,7 +82,7 @@ func TestNodesModel(t *testing.T) {
 			s.put(id, pairs, full)
 			e, ok := s.get(id)
 			if !ok || e.Fields != len(pairs)/2 {
-				t.Fatalf("%v is not there", id)
+				t.Fatalf("%v not found after put", id)
 			}
 			model[id] = textOf(&e)
 		}
@@ -90,7 +90,7 @@ func TestNodesModel(t *testing.T) {
 		var got []ID
 		s.each(from, to, reverse, func(e *Entry) bool {
 			if got = append(got, e.ID); textOf(e) != model[e.ID] {
-				t.Fatalf("%v is %s, not %s", e.ID, textOf(e), model[e.ID])
+				t.Fatalf("%v is %s, want %s", e.ID, textOf(e), model[e.ID])
 			}
 			return true
 		})
@@ -99,12 +99,12 @@ func TestNodesModel(t *testing.T) {
 			slices.Reverse(want)
 		}
 		if s.n != len(model) || !slices.Equal(got, want) {
-			t.Fatalf("%d entries, from %v to %v %v, want %d, %v", s.n, from, to, got, len(model), want)
+			t.Fatalf("%d entries; range %v to %v gives %v, want %d entries and %v", s.n, from, to, got, len(model), want)
 		}
 		for !s.release(3) {
 		}
 		if s.bytes != 0 || ks.Arena.Used() != 0 {
-			t.Fatalf("%d bytes are left, in the arena %d", s.bytes, ks.Arena.Used())
+			t.Fatalf("after release, %d bytes are still counted and the arena uses %d", s.bytes, ks.Arena.Used())
 		}
 	})
 }

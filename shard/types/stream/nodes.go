@@ -10,38 +10,40 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Entries are in nodes: records of the arena, whose bytes are a head and entries one after the other.
+// Entries are stored in nodes. A node is an arena record that holds a header followed by its entries:
 //
-//	head:  its length, the number of fields and their names: those of the node's first entry
-//	entry: ms beyond the node's base; seq, beyond the base's if ms is the same; number of fields * 2,
-//	       plus 1 if they have the names in the head; then names and values, or only values
+//	header: its length, the number of fields, and the field names of the node's first entry
+//	entry:  ms, relative to the node's base
+//	        seq, relative to the base if ms is the same
+//	        number of fields * 2, plus 1 if the names are those in the header
+//	        names and values, or only values
 //
-// Numbers are uvarints, texts follow their length.
+// Numbers are uvarints, and strings are length-prefixed.
 
-// node is the place of a node. It has no pointers, so that the collector does not look at nodes.
+// node describes one node. It contains no pointers, so the garbage collector does not scan the list of nodes.
 type node struct {
-	base      ID // all entries are from it on, and before the next node's
-	last      ID // the last entry that it has had: XTRIM with ~ keeps a node until that is to go
+	base      ID // all entries are at least base and less than the next node's base
+	last      ID // last entry ever added; XTRIM with ~ keeps the node until this ID can be trimmed
 	ref       data.Ref
-	count     uint32 // entries
-	removed   uint32 // entries that were removed: Redis counts them to tell whether a node is full
-	packBytes uint32 // bytes that Redis's listpack of it has, see packed.go
+	count     uint32 // number of live entries
+	removed   uint32 // number of removed entries, which Redis counts when deciding whether a node is full
+	packBytes uint32 // size of the contents of the equivalent Redis listpack; see listpackSize
 }
 
-// maxNode is how many bytes a node has at most, unless it has one entry: what fits the arena's largest block.
+// maxNode is the maximum size in bytes of a node with more than one entry. It fits in the arena's largest block.
 const maxNode = 4080
 
-// nodes are the entries of a stream.
+// nodes holds the entries of a stream.
 type nodes struct {
 	ks    *keyspace.Keyspace
 	all   []node
-	n     int   // entries
-	bytes int64 // in the arena
-	// slots is the length of the array behind all. It exceeds cap(all) after nodes were removed from the front.
+	n     int   // number of entries
+	bytes int64 // memory used in the arena
+	// slots is the length of the array that backs all. It exceeds cap(all) after nodes are removed from the front.
 	slots int
 }
 
-// heapBytes returns the memory of the list of nodes.
+// heapBytes returns the memory used by the list of nodes.
 func (s *nodes) heapBytes() int64 { return int64(s.slots) * int64(unsafe.Sizeof(node{})) }
 
 // insert adds a node at position i.
@@ -65,12 +67,12 @@ func (s *nodes) delete(i int) {
 	}
 }
 
-// Entry is an entry, valid until the stream changes.
+// Entry is a stream entry. It is valid until the stream is modified.
 type Entry struct {
 	ID     ID
 	Fields int
-	names  []byte // texts, if the entry has those of its node
-	body   []byte // texts
+	names  []byte // encoded field names from the node's header, or nil if body contains the names
+	body   []byte // encoded values, or names and values
 	size   int
 }
 
@@ -99,7 +101,7 @@ func appendText(dst, text []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 }
 
-// reader reads the entries of a node.
+// reader iterates over the entries of a node.
 type reader struct {
 	base  ID
 	names []byte
@@ -148,7 +150,8 @@ func (r *reader) next() (e Entry, ok bool) {
 	return e, true
 }
 
-// appendEntry appends an entry of a node, whose names are those in the node's head if same says so.
+// appendEntry appends an entry in node encoding. If same is true, its field names are those in the node's header and
+// are omitted.
 func appendEntry(dst []byte, same bool, base, id ID, pairs [][]byte) []byte {
 	seq := id.Seq
 	if id.Ms == base.Ms {
@@ -181,9 +184,9 @@ func hasNames(head []byte, pairs [][]byte) bool {
 	return true
 }
 
-// find returns the index of the node where id is or would be, -1 if it is before all.
+// find returns the index of the node that contains or would contain id, or -1 if id precedes all nodes.
 func (s *nodes) find(id ID) int {
-	if last := len(s.all) - 1; last >= 0 && s.all[last].base.Compare(id) <= 0 { // as for each new entry
+	if last := len(s.all) - 1; last >= 0 && s.all[last].base.Compare(id) <= 0 { // fast path for new entries
 		return last
 	}
 	i, found := slices.BinarySearchFunc(s.all, id, func(n node, id ID) int { return n.base.Compare(id) })
@@ -193,7 +196,7 @@ func (s *nodes) find(id ID) int {
 	return i - 1
 }
 
-// get returns an entry.
+// get returns the entry with the given ID.
 func (s *nodes) get(id ID) (e Entry, ok bool) {
 	i := s.find(id)
 	if i < 0 || s.all[i].last.Compare(id) < 0 {
@@ -205,14 +208,14 @@ func (s *nodes) get(id ID) (e Entry, ok bool) {
 	return e, ok && e.ID == id
 }
 
-// each calls f with the entries from one ID to another in order, or with down the other way, until it returns
-// false.
+// each calls f with the entries in the inclusive range [from, to] until f returns false. With reverse, it visits them
+// in descending order.
 func (s *nodes) each(from, to ID, reverse bool, f func(e *Entry) bool) {
 	if reverse {
 		s.eachReverse(from, to, f)
 		return
 	}
-	e, ok := Entry{}, false // one for all: f keeps it from the stack
+	e, ok := Entry{}, false // declared once, because passing it to f makes it escape
 	for i := max(s.find(from), 0); i < len(s.all); i++ {
 		r := s.read(&s.all[i])
 		for e, ok = r.next(); ok; e, ok = r.next() {
@@ -227,7 +230,7 @@ func (s *nodes) each(from, to ID, reverse bool, f func(e *Entry) bool) {
 }
 
 func (s *nodes) eachReverse(from, to ID, f func(e *Entry) bool) {
-	var buf [128]int32 // as many as a node has by default
+	var buf [128]int32 // enough for a node of the default size
 	e, ok := Entry{}, false
 	for i := s.find(to); i >= 0; i-- {
 		r, offsets := s.read(&s.all[i]), buf[:0]
@@ -248,7 +251,7 @@ func (s *nodes) eachReverse(from, to ID, f func(e *Entry) bool) {
 	}
 }
 
-// end returns the first or the last ID, 0-0 if there is none.
+// edgeID returns the ID of the first or the last entry, or 0-0 if there are no entries.
 func (s *nodes) edgeID(last bool) (id ID) {
 	if len(s.all) == 0 {
 		return id
@@ -266,8 +269,8 @@ func (s *nodes) edgeID(last bool) (id ID) {
 	return id
 }
 
-// add adds an entry behind all others. full tells whether a node with so many entries, of those that were
-// removed too, and so many bytes of a listpack gets no more.
+// add appends an entry after all others. full reports whether a node with the given number of entries, including
+// removed ones, and the given listpack size is full.
 func (s *nodes) add(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	size := 0
 	for _, text := range pairs {
@@ -292,7 +295,7 @@ func (s *nodes) add(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	s.insert(len(s.all), s.newNode(id, id, pairs))
 }
 
-// make makes a node of one entry.
+// newNode creates a node with one entry.
 func (s *nodes) newNode(base, id ID, pairs [][]byte) node {
 	head := binary.AppendUvarint(nil, uint64(len(pairs)/2))
 	for i := 0; i < len(pairs); i += 2 {
@@ -306,14 +309,14 @@ func (s *nodes) newNode(base, id ID, pairs [][]byte) node {
 	return n
 }
 
-// store makes b the bytes of a node.
+// store replaces the contents of a node with b.
 func (s *nodes) store(n *node, b []byte) {
 	s.bytes -= s.ks.Arena.Bytes(n.ref)
 	n.ref, _ = s.ks.Arena.Store(n.ref, b)
 	s.bytes += s.ks.Arena.Bytes(n.ref)
 }
 
-// put adds an entry that is not there at its place.
+// put inserts an entry in ID order. The ID must not be present.
 func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	at := s.find(id)
 	if len(s.all) == 0 || at == len(s.all)-1 && (s.all[at].last.Compare(id) < 0 || s.edgeID(true).Compare(id) < 0) {
@@ -324,7 +327,7 @@ func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 		s.putFirst(id, pairs, full)
 		return
 	}
-	// What is behind it in its node goes to a node of its own, and the entry ends the first part.
+	// Move the later entries of the node to a new node, and append the entry to what remains.
 	if rest := s.split(at, id); rest.count > 0 {
 		s.insert(at+1, rest)
 	}
@@ -343,7 +346,7 @@ func (s *nodes) put(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	s.insert(at+1, s.newNode(id, id, pairs))
 }
 
-// putFirst adds an entry before all others.
+// putFirst inserts an entry before all others.
 func (s *nodes) putFirst(id ID, pairs [][]byte, full func(entries, bytes int) bool) {
 	n, first := s.newNode(id, id, pairs), &s.all[0]
 	b := slices.Clone(s.ks.Arena.Val(n.ref))
@@ -362,7 +365,8 @@ func (s *nodes) putFirst(id ID, pairs [][]byte, full func(entries, bytes int) bo
 	s.all[0] = n
 }
 
-// appendRest appends the entries that are left to a node with that head and base, and adds up what they have in a listpack.
+// appendRest re-encodes the remaining entries for a node with the given header and base, and appends them to dst. It
+// also returns their size in a Redis listpack.
 func (r *reader) appendRest(dst, head []byte, base ID) (out []byte, pack uint32) {
 	var pairs [][]byte
 	for e, ok := r.next(); ok; e, ok = r.next() {
@@ -375,7 +379,7 @@ func (r *reader) appendRest(dst, head []byte, base ID) (out []byte, pack uint32)
 	return dst, pack
 }
 
-// split takes the entries from id on out of a node, and returns a node of them.
+// split moves the entries at or after id out of a node and returns them as a new node.
 func (s *nodes) split(at int, id ID) (rest node) {
 	r := s.read(&s.all[at])
 	kept, end := uint32(0), s.all[at].base
@@ -402,7 +406,7 @@ func (s *nodes) split(at int, id ID) (rest node) {
 	}
 }
 
-// rebuild makes a node with another base of the entries in b from an offset on.
+// rebuild creates a node with a new base from the entries of b, starting at offset from.
 func (s *nodes) rebuild(base ID, b []byte, old ID, from int) (n node) {
 	head, _ := cutText(b)
 	r := reader{base: old, names: head, rest: b[from:]}
@@ -413,7 +417,7 @@ func (s *nodes) rebuild(base ID, b []byte, old ID, from int) (n node) {
 	return n
 }
 
-// remove removes an entry that is there.
+// remove removes an entry, which must exist.
 func (s *nodes) remove(id ID) {
 	at := s.find(id)
 	r := s.read(&s.all[at])
@@ -424,7 +428,7 @@ func (s *nodes) remove(id ID) {
 	s.cut(at, len(s.ks.Arena.Val(s.all[at].ref))-len(r.rest), e.size, 1)
 }
 
-// cut removes count entries of size bytes together that end at an offset of a node.
+// cut removes count entries from a node. They occupy the size bytes before offset end.
 func (s *nodes) cut(at, end, size int, count uint32) {
 	n := &s.all[at]
 	s.n -= int(count)
@@ -444,7 +448,8 @@ func (s *nodes) free(n *node) {
 	s.ks.Arena.Free(n.ref)
 }
 
-// release frees about so many entries, and tells whether none is left. Only release may follow.
+// release frees approximately the given number of entries and reports whether none remain. After the first call, only
+// release may be called.
 func (s *nodes) release(entries int) bool {
 	for ; entries > 0 && len(s.all) > 0; s.all = s.all[:len(s.all)-1] {
 		n := &s.all[len(s.all)-1]

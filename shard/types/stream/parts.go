@@ -8,16 +8,18 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// The parts of a stream, as they are copied and recorded: see keyspace.Parted. The names' first byte is the
-// kind of the part. The order of the kinds of a group's parts is that of their order in a copy.
+// For snapshots and the change log, a stream is a sequence of named parts; see keyspace.OrderedObject. The first byte
+// of a name is the kind of the part. The subkinds of a group's parts are numbered in the order in which they are
+// transferred.
 //
-//	state                                   last, deleted, added
-//	entry, ID                               texts of names and values
-//	group, name, groupItself                last, entries read + 1
-//	group, name, groupConsumer, name        when it was seen
-//	group, name, groupPending, ID           text of the consumer's name, time, count
+//	Name                              Value
+//	state                             last, deleted, added
+//	entry, ID                         field names and values
+//	group, name, groupState           last delivered ID, entries read + 1
+//	group, name, groupConsumer, name  time last seen
+//	group, name, groupPending, ID     consumer name, delivery time, delivery count
 //
-// A group's name is written so that names of parts are in the order of the groups' names, see appendName.
+// Group names are encoded so that part names sort in the order of the group names; see appendName.
 const (
 	partState = iota
 	partEntry
@@ -32,7 +34,7 @@ const (
 
 var stateName = []byte{partState}
 
-// appendName appends a text and an end, which is less than whatever could go on with it.
+// appendName appends an escaped name and a terminator that sorts before any continuation of the name.
 func appendName(dst, text []byte) []byte {
 	for _, b := range text {
 		if dst = append(dst, b); b == 0 {
@@ -57,7 +59,7 @@ func cutName(b []byte) (text, rest []byte, ok bool) {
 	}
 }
 
-// partText makes names and values of parts, valid until the next one.
+// partEncoder encodes the names and values of parts. Each result is valid until the next name or value is encoded.
 type partEncoder struct{ name, val []byte }
 
 func (s *partEncoder) entryName(id ID) []byte {
@@ -80,12 +82,12 @@ func (s *partEncoder) pendingName(g *group, id ID) []byte {
 	return s.name
 }
 
-// part is what the name of a part says.
+// part is a decoded part name.
 type part struct {
 	kind     byte
-	id       ID     // of an entry, or pending
-	group    []byte // its name
-	subkind  byte   // groupItself, ...
+	id       ID     // ID of an entry or a pending entry
+	group    []byte // name of the group
+	subkind  byte   // groupState, groupConsumer or groupPending
 	consumer []byte
 }
 
@@ -131,8 +133,8 @@ func (s *partEncoder) stateValue(st *state) []byte {
 	return s.val
 }
 
-// maxKeptValue is the largest buffer that a partText keeps, in bytes. Every stream has one, so it must not retain a
-// second copy of a large entry.
+// maxRetainedValue is the size in bytes of the largest buffer that a partEncoder keeps. Every stream has one, so it
+// must not retain a second copy of a large entry.
 const maxRetainedValue = 1 << 10
 
 func (s *partEncoder) entryValue(e *Entry) []byte {
@@ -216,7 +218,7 @@ func (s *Stream) Parts(from []byte, f func(name, val []byte) bool) {
 	}
 }
 
-// partsOf calls f with the parts of a group from p on.
+// groupParts calls f with the parts of a group, starting at p.
 func (s *Stream) groupParts(g *group, p *part, f func(name, val []byte) bool) bool {
 	if p.subkind == groupState && !f(s.scratch.groupName([]byte(g.name)), s.scratch.groupValue(g)) {
 		return false
@@ -239,7 +241,7 @@ func (s *Stream) groupParts(g *group, p *part, f func(name, val []byte) bool) bo
 	return true
 }
 
-// values reads the value of a part, which may be malformed.
+// valueReader decodes the value of a part, which may be malformed.
 type valueReader struct {
 	rest []byte
 	bad  bool
@@ -287,7 +289,7 @@ func (s *Stream) Put(name, val []byte) bool {
 	return s.putGroup(&p, &v)
 }
 
-// whole tells whether the value was well-formed and is read to its end.
+// complete reports whether the value was well-formed and has been read to its end.
 func (v *valueReader) complete() bool { return !v.bad && len(v.rest) == 0 }
 
 func (s *Stream) putEntry(id ID, v *valueReader) bool {
@@ -307,7 +309,8 @@ func (s *Stream) putEntry(id ID, v *valueReader) bool {
 	return true
 }
 
-// putGroup changes a group, or one of its parts. It makes what a part needs: the record of that follows.
+// putGroup sets a group or one of its parts. If the part refers to a missing group or consumer, it creates a
+// placeholder, because the record for that follows later.
 func (s *Stream) putGroup(p *part, v *valueReader) bool {
 	switch p.subkind {
 	case groupState:
@@ -368,7 +371,7 @@ func (s *Stream) Drop(name []byte) {
 	}
 }
 
-// Maker makes streams that come from another node: see keyspace.Walk.
+// Maker returns the constructor that rebuilds streams received from another node. See keyspace.SnapshotScan.
 func Maker() keyspace.Maker {
 	return keyspace.Maker{Table: func(ks *keyspace.Keyspace) keyspace.NamedObject { return newStream(ks) }}
 }

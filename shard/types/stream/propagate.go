@@ -6,15 +6,16 @@ import (
 	"github.com/troupedb/troupe/shard/feed"
 )
 
-// What a replica that is a Redis server gets for commands on streams. Its clock and the sizes of its nodes are its own, so IDs,
-// times and lengths are spelled out.
+// This file rewrites stream commands for downstream Redis servers. Such a server has its own clock and node sizes, so
+// IDs, times and lengths are made explicit.
 
-// Trimmed returns the options of XTRIM that leave as many entries as s has.
+// ExactTrimArgs returns the XTRIM options that trim a stream to exactly the current length of s.
 func (s *Stream) ExactTrimArgs() [][]byte {
 	return [][]byte{[]byte("MAXLEN"), []byte("="), num.AppendInt(nil, int64(s.entries.n))}
 }
 
-// Added returns the arguments of an XADD that does what one with args has just done to s. Both begin after the key.
+// ExactAddArgs returns the arguments of an XADD that deterministically repeats the XADD with args that was just applied
+// to s. Both argument lists start after the key.
 func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
 	for {
 		switch word := args[0]; {
@@ -33,9 +34,10 @@ func (s *Stream) ExactAddArgs(args [][]byte) (exact [][]byte) {
 	}
 }
 
-// Delivered calls tell with the commands for a read or a claim of one consumer, which has changed these parts of s.
+// PropagateDeliveries calls emit with the commands that reproduce a read or claim by one consumer. changed lists the
+// parts of s that it modified.
 func (s *Stream) PropagateDeliveries(key []byte, changed []feed.Part, emit func(name string, args ...[]byte)) {
-	var implied [][][]byte // arguments of XGROUP for what an XCLAIM does too
+	var implied [][][]byte // XGROUP arguments that are unnecessary if an XCLAIM is emitted
 	claimed := false
 	for _, c := range changed {
 		p, _ := parsePart(c.Name)

@@ -41,14 +41,15 @@ func drawCommand(t *rapid.T) []string {
 	}
 }
 
-// layout is how entries are in nodes, which undoing need not bring back.
+// layout matches the XINFO fields that describe how entries are divided into nodes, which rollback need not restore.
 var layout = regexp.MustCompile(`radix-tree-keys :\d+ \S+ radix-tree-nodes :\d+`)
 
 func contents(h *enginetest.Harness) string {
 	return layout.ReplaceAllString(h.Do("XINFO STREAM a FULL COUNT 0")+"\n"+h.Do("XINFO STREAM b FULL COUNT 0")+"\n"+h.Snapshot(), "")
 }
 
-// Whatever commands run, a copy that is given the records is equal, and rolling back brings everything back.
+// TestRecordAndRollback verifies that after any sequence of commands, a replica that applies the records matches the
+// primary, and rollback restores the original state.
 func TestRecordAndRollback(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
@@ -76,7 +77,7 @@ func TestRecordAndRollback(t *testing.T) {
 		h.Engine.KS.Rollback(&j)
 		replica.Compare()
 		if got := contents(h); got != old {
-			t.Fatalf("rolled back to\n%.3000s\nfrom\n%.3000s", got, old)
+			t.Fatalf("after rollback\n%.3000s\nbefore\n%.3000s", got, old)
 		}
 	})
 }

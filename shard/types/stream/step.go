@@ -10,10 +10,10 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// The steps of XREAD and XREADGROUP.
+// This file implements the steps behind XREAD and XREADGROUP.
 
-// checkRow: ~xcheck key [group] answers with the last ID of the stream, 0-0 if there is none, or with an error
-// if the key holds another type or the group is missing.
+// ~xcheck key [group] replies with the stream's last ID, or with 0-0 if the key does not exist. It replies with an
+// error if the key holds another type or the group does not exist.
 var checkSpec = command.Spec{
 	Name: "~xcheck", Number: 356, Group: command.GroupStream, Arity: -2,
 	Flags: command.ReadOnly | command.Internal,
@@ -38,8 +38,8 @@ func errNoGroupRead(key, group []byte) reply.Error {
 	return errNoGroup(key, group) + " in XREADGROUP with GROUP option"
 }
 
-// readRow: ~xread key id count answers with the entries behind an ID, at most count, 0: all. There is no answer
-// if there are none.
+// ~xread key id count replies with up to count entries after id, where a count of 0 means all. It writes nothing if
+// there are no such entries.
 var readSpec = command.Spec{
 	Name: "~xread", Number: 357, Group: command.GroupStream, Arity: 4,
 	Flags: command.ReadOnly | command.Internal,
@@ -68,8 +68,8 @@ func (s *Stream) readAfter(c *engine.Ctx, id []byte, count int64) (found bool) {
 	return true
 }
 
-// readGroupRow: ~xreadgroup key id count group consumer [NOACK] is ~xread for a consumer. With ">" as the ID it
-// answers with entries that the group has not read, else with those that the consumer has pending.
+// ~xreadgroup key id count group consumer [NOACK] is like ~xread for a consumer. If id is ">", it replies with entries
+// that the group has not read yet, and otherwise with the consumer's pending entries.
 var readGroupSpec = command.Spec{
 	Name: "~xreadgroup", Number: 358, Group: command.GroupStream, Arity: -6,
 	Flags: command.Write | command.Internal | command.Nondeterministic,
@@ -99,10 +99,10 @@ func readGroup(c *engine.Ctx) {
 	}
 }
 
-// NewEntries stands for the ID of XREADGROUP that asks for entries that no consumer has.
+// NewEntries is the XREADGROUP ID that requests entries not yet delivered to any consumer.
 const NewEntries = ">"
 
-// readNew delivers entries to the consumer, and appends them.
+// readNew delivers new entries to the consumer and writes them to the reply.
 func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
 	to := s.activeConsumer(c, g, c.Args[5])
 	if count == 0 {
@@ -130,8 +130,8 @@ func (s *Stream) readNew(c *engine.Ctx, g *group, count int64) {
 	s.setGroup([]byte(g.name), last, read)
 }
 
-// readPending appends what the consumer has pending behind an ID: of deleted entries the ID only. The others
-// are delivered once more.
+// readPending redelivers the consumer's pending entries after the given ID and writes them to the reply. For a deleted
+// entry it writes only the ID.
 func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
 	to := s.activeConsumer(c, g, c.Args[5])
 	if count == 0 {
@@ -163,14 +163,14 @@ func (s *Stream) readPending(c *engine.Ctx, g *group, after ID, count int64) {
 	c.Out.ArrayAt(start, int(n))
 }
 
-// What ends the wait of a client that is blocked for a group.
+// Errors that unblock a client waiting in XREADGROUP.
 const (
 	ErrKeyGone   reply.Error = "UNBLOCKED the stream key no longer exists"
 	ErrGroupGone reply.Error = "NOGROUP the consumer group this client was blocked on no longer exists"
 )
 
-// serveRow: ~xserve is ~xread or ~xreadgroup, by its arguments, for a blocked client: what it answers is the whole
-// reply.
+// ~xserve runs ~xread or ~xreadgroup, depending on its arguments, for a blocked client. Its output is the client's
+// complete reply.
 var serveSpec = command.Spec{
 	Name: "~xserve", Number: 359, Group: command.GroupStream, Arity: -4,
 	Flags: command.Write | command.Internal | command.Nondeterministic,
@@ -202,7 +202,7 @@ func serve(c *engine.Ctx) {
 	}
 }
 
-// newsRow: ~xnews, with the arguments of ~xserve, answers if that would.
+// ~xnews takes the arguments of ~xserve and writes a reply only if ~xserve would.
 var probeSpec = command.Spec{
 	Name: "~xnews", Number: 380, Group: command.GroupStream, Arity: -4,
 	Flags: command.ReadOnly | command.Internal,
@@ -227,7 +227,8 @@ func probe(c *engine.Ctx) {
 	}
 }
 
-// WriteRead announces the entries of n streams, each as WriteKey and an array.
+// WriteReadHeader writes the header of an XREAD reply for n streams. Each stream follows as WriteKey and an array of
+// entries.
 func WriteReadHeader(w *reply.Writer, n int) {
 	if w.Resp3() {
 		w.Map(n)
@@ -236,7 +237,7 @@ func WriteReadHeader(w *reply.Writer, n int) {
 	}
 }
 
-// WriteKey appends the key of a stream whose entries follow.
+// WriteKey writes the key of a stream whose entries follow.
 func WriteKey(w *reply.Writer, key []byte) {
 	if !w.Resp3() {
 		w.Array(2)

@@ -9,23 +9,23 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// Stream is the value of a stream's key.
+// Stream is the value of a stream key.
 type Stream struct {
 	keyspace.Link
 	ks      *keyspace.Keyspace
 	entries nodes
 	state
 	groups     groups
-	parts      int   // of groups: they themselves, consumers, pending entries
+	parts      int   // total number of groups, consumers and pending entries
 	groupBytes int64 // the sum of heapBytes over the groups
 	scratch    partEncoder
 }
 
-// state is what a stream knows of the entries that it had.
+// state is the metadata that a stream keeps about its past entries.
 type state struct {
-	last    ID    // the last that was added
-	deleted ID    // the greatest that was deleted
-	added   int64 // how many were added
+	last    ID    // last ID added
+	deleted ID    // greatest ID deleted
+	added   int64 // total number of entries ever added
 }
 
 var _ keyspace.OrderedObject = (*Stream)(nil)
@@ -42,22 +42,22 @@ func (*Stream) Kind() keyspace.Kind { return keyspace.Stream }
 // Encoding implements keyspace.Object.
 func (*Stream) Encoding() string { return "stream" }
 
-// Len implements keyspace.Object: the number of parts.
+// Len implements keyspace.Object. It returns the number of parts.
 func (s *Stream) Len() int { return 1 + s.entries.n + s.parts }
 
 // MemBytes implements keyspace.Object.
 func (s *Stream) MemBytes() int64 { return s.heapBytes() + s.entries.bytes }
 
-// heapBytes returns the memory of everything but the entries, which are in the arena.
+// heapBytes returns the memory used by everything except the entries, which are in the arena.
 func (s *Stream) heapBytes() int64 {
 	return data.HeapSize(unsafe.Sizeof(*s)) + s.entries.heapBytes() + int64(cap(s.groups))*pointerBytes + s.groupBytes +
 		int64(cap(s.scratch.name)+cap(s.scratch.val))
 }
 
-// charge reports the size of the stream to its keyspace. Every method that changes the stream ends with it.
+// charge reports the stream's memory usage to its keyspace. Every method that changes that usage calls it last.
 func (s *Stream) charge() { s.ks.SetHeapBytes(&s.Link, s.heapBytes()) }
 
-// chargeGroup is charge after a change of a group whose heapBytes were before.
+// chargeGroup is like charge after a change to g. before is the group's previous heapBytes.
 func (s *Stream) chargeGroup(g *group, before int64) {
 	s.groupBytes += g.heapBytes() - before
 	s.charge()
@@ -69,17 +69,17 @@ func (s *Stream) Release(n int) bool {
 	return s.entries.release(n)
 }
 
-// Config tells when a node is full.
+// limits decides from the configuration when a node is full.
 type limits engine.Config
 
 func (l *limits) full(entries, bytes int) bool {
 	return l.StreamMaxEntries > 0 && entries >= l.StreamMaxEntries || l.StreamMaxBytes > 0 && bytes >= l.StreamMaxBytes
 }
 
-// standard are the limits of nodes whose entries come from elsewhere.
+// defaultLimits are the node limits for entries that are imported or replicated.
 var defaultLimits = (*limits)(engine.DefaultConfig())
 
-// The changes of a stream, each reported first.
+// The methods below modify a stream. Each reports the change to the keyspace before making it.
 
 func (s *Stream) setState(to state) {
 	if to != s.state {
@@ -88,7 +88,7 @@ func (s *Stream) setState(to state) {
 	}
 }
 
-// add adds an entry behind all others.
+// add appends an entry after all others.
 func (s *Stream) add(cfg *engine.Config, id ID, pairs [][]byte) {
 	s.ks.WillSetPart(s, s.scratch.entryName(id))
 	s.entries.add(id, pairs, (*limits)(cfg).full)
@@ -98,14 +98,14 @@ func (s *Stream) add(cfg *engine.Config, id ID, pairs [][]byte) {
 	s.charge()
 }
 
-// remove removes an entry that is there.
+// remove removes an entry, which must exist.
 func (s *Stream) remove(id ID) {
 	s.ks.WillSetPart(s, s.scratch.entryName(id))
 	s.entries.remove(id)
 	s.charge()
 }
 
-// removeFirst removes the first entries of the first node, which has them.
+// removeFirst removes the first count entries of the first node, which must have at least that many.
 func (s *Stream) removeFirst(count int) {
 	n := &s.entries.all[0]
 	r := s.entries.read(n)
@@ -120,7 +120,7 @@ func (s *Stream) removeFirst(count int) {
 	s.charge()
 }
 
-// setGroup makes or changes a group.
+// setGroup creates or updates a group.
 func (s *Stream) setGroup(name []byte, last ID, read int64) *group {
 	s.ks.WillSetPart(s, s.scratch.groupName(name))
 	g := s.findOrAddGroup(name)
@@ -138,7 +138,7 @@ func (s *Stream) findOrAddGroup(name []byte) *group {
 	return s.groups[i]
 }
 
-// destroy removes a group and all that it has.
+// destroyGroup removes a group with its consumers and pending entries.
 func (s *Stream) destroyGroup(g *group) {
 	for len(g.consumers) > 0 {
 		s.removeConsumer(g, g.consumers[len(g.consumers)-1])
@@ -151,7 +151,7 @@ func (s *Stream) destroyGroup(g *group) {
 	s.charge()
 }
 
-// see makes a consumer, or changes when it was seen.
+// touchConsumer creates a consumer if necessary and sets the time at which it was last seen.
 func (s *Stream) touchConsumer(g *group, name []byte, now int64) *consumer {
 	s.ks.WillSetPart(s, s.scratch.consumerName(g, name))
 	c := s.findOrAddConsumer(g, name)
@@ -180,7 +180,7 @@ func (s *Stream) removeConsumer(g *group, c *consumer) {
 	s.chargeGroup(g, before)
 }
 
-// deliver makes an entry pending, or changes how it was delivered.
+// deliver marks an entry as pending, or updates its delivery state.
 func (s *Stream) deliver(g *group, id ID, d delivery) {
 	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
 	oldCount, before := g.pending.n, g.heapBytes()
@@ -189,7 +189,7 @@ func (s *Stream) deliver(g *group, id ID, d delivery) {
 	s.chargeGroup(g, before)
 }
 
-// acknowledge removes a pending entry that is there.
+// acknowledge removes a pending entry, which must exist.
 func (s *Stream) acknowledge(g *group, id ID) {
 	s.ks.WillSetPart(s, s.scratch.pendingName(g, id))
 	before := g.heapBytes()

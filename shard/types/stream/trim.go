@@ -14,32 +14,33 @@ const (
 	errLimitWithoutApprox   reply.Error = "ERR syntax error, LIMIT cannot be used without the special ~ option"
 )
 
-// The ways to trim.
+// Trimming strategies.
 const (
 	trimNone = iota
 	trimMaxLen
 	trimMinID
 )
 
-// trim is which entries XTRIM and XADD remove.
+// trim holds the trimming options of XTRIM and XADD.
 type trim struct {
 	by       int
-	approx   bool // whole nodes only
+	approx   bool // remove whole nodes only
 	maxLen   int64
 	minID    ID
-	limit    int64 // at most about so many, 0: any number
-	hasLimit bool  // the limit
+	limit    int64 // approximate maximum number of entries to remove; 0 means no limit
+	hasLimit bool  // LIMIT was given
 }
 
-// An approximate trim without a LIMIT removes at most as many entries as so many nodes have.
+// Without LIMIT, an approximate trim removes at most limitNodes nodes' worth of entries, capped at limitMax.
+// limitDefault applies if nodes have no entry limit.
 const (
 	limitNodes   = 100
 	limitDefault = 10_000
 	limitMax     = 1_000_000
 )
 
-// option reads an option at argument i, or writes the error. next is the argument behind it, i if this is
-// none.
+// parseOption parses the trimming option at argument i and returns the index of the next argument, or i if this is not
+// a trimming option. On failure it writes the error reply.
 func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 	more := len(c.Args) - 1 - i
 	switch {
@@ -69,7 +70,8 @@ func (t *trim) parseOption(c *engine.Ctx, i int) (next int, ok bool) {
 	return i, true
 }
 
-// threshold returns the argument with the threshold of the option i.
+// threshold parses the optional "=" or "~" after the option at argument i, and returns the index of the threshold
+// argument.
 func (t *trim) threshold(c *engine.Ctx, i, by int) (at int, ok bool) {
 	if t.by != trimNone {
 		c.Out.Error(errTwoTrims)
@@ -84,13 +86,13 @@ func (t *trim) threshold(c *engine.Ctx, i, by int) (at int, ok bool) {
 	return i, true
 }
 
-// check completes the options, or writes the error.
+// check validates the options and fills in defaults. On failure it writes the error reply.
 func (t *trim) check(c *engine.Ctx) bool {
 	switch {
 	case t.limit != 0 && t.by == trimNone:
 		c.Out.Error(errLimitWithoutStrategy)
 		return false
-	case !t.approx && c.Cfg.HasUpstream(): // a master turns ~ into =, and leaves its LIMIT standing
+	case !t.approx && c.Cfg.HasUpstream(): // an upstream Redis rewrites ~ to = but keeps LIMIT
 		t.limit = 0
 	case t.hasLimit && !t.approx:
 		c.Out.Error(errLimitWithoutApprox)
@@ -104,7 +106,7 @@ func (t *trim) check(c *engine.Ctx) bool {
 	return true
 }
 
-// trim removes entries, and returns how many.
+// run trims the stream and returns the number of entries removed.
 func (t *trim) run(s *Stream) (removed int64) {
 	for len(s.entries.all) > 0 && (t.by == trimMinID || t.by == trimMaxLen && int64(s.entries.n) > t.maxLen) {
 		n := &s.entries.all[0]
@@ -130,7 +132,7 @@ func (t *trim) run(s *Stream) (removed int64) {
 	return removed
 }
 
-// before returns how many entries of a node are before id.
+// countBefore returns the number of entries in a node whose IDs are less than id.
 func (s *nodes) countBefore(n *node, id ID) (count int64) {
 	r := s.read(n)
 	for e, ok := r.next(); ok && e.ID.Compare(id) < 0; e, ok = r.next() {

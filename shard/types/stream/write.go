@@ -21,8 +21,8 @@ func writeEntry(w *reply.Writer, e *Entry) {
 	})
 }
 
-// writeRange appends the entries from one ID to another, or with down the other way, at most count of them,
-// 0: all.
+// writeRange writes an array of up to count entries in the inclusive range [from, to], where a count of 0 means all.
+// With reverse, they are in descending order.
 func (s *nodes) writeRange(w *reply.Writer, from, to ID, reverse bool, count int64) {
 	if count == 0 {
 		count = math.MaxInt64
@@ -40,7 +40,7 @@ func (s *nodes) writeRange(w *reply.Writer, from, to ID, reverse bool, count int
 	w.ArrayAt(start, int(n))
 }
 
-// writeUp appends the entries from one ID to another, at most count of them, and returns how many.
+// writeForward writes up to count entries in the inclusive range [from, to] and returns the number written.
 func (s *nodes) writeForward(w *reply.Writer, from, to ID, count int64) (n int64) {
 	for i := max(s.find(from), 0); i < len(s.all); i++ {
 		r := s.read(&s.all[i])
@@ -58,7 +58,7 @@ func (s *nodes) writeForward(w *reply.Writer, from, to ID, count int64) (n int64
 	return n
 }
 
-// writeEnd appends the first or the last entry, or that there is none.
+// writeEdge writes the first or the last entry, or null if the stream is empty.
 func (s *nodes) writeEdge(w *reply.Writer, last bool) {
 	if s.n == 0 {
 		w.Null()

@@ -11,8 +11,8 @@ var xaddSpec = command.Spec{
 	Number:     332,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Adds an entry to a stream",
-	Complexity: "O(1), and O(N) to trim N entries",
+	Summary:    "Appends an entry to a stream",
+	Complexity: "O(1), plus O(N) to trim N entries",
 	Arity:      -5,
 	Flags:      command.Write | command.DenyOOM | command.Fast | command.Nondeterministic,
 	ACL:        command.CatStream,
@@ -57,13 +57,13 @@ const (
 	errExhausted reply.Error = "ERR The stream has exhausted the last possible ID, unable to add more items"
 )
 
-// addOptions are the words between XADD's key and its first field.
+// addOptions holds the arguments of XADD between the key and the first field.
 type addOptions struct {
 	trim
 	noMkStream bool
 	id         ID
-	auto       bool // the ID is made
-	hasSeq     bool // else: its second number is given
+	auto       bool // generate the whole ID
+	hasSeq     bool // the sequence number was given explicitly
 }
 
 func xadd(c *engine.Ctx) {
@@ -108,7 +108,7 @@ func xadd(c *engine.Ctx) {
 	c.SignalReady()
 }
 
-// read reads the options and the ID, or writes the error. It returns the place of the first field.
+// parse parses the options and the ID, and returns the index of the first field. On failure it writes the error reply.
 func (o *addOptions) parse(c *engine.Ctx) (first int, ok bool) {
 	for i := 2; i < len(c.Args); {
 		if string(c.Args[i]) == "*" {
@@ -131,7 +131,7 @@ func (o *addOptions) parse(c *engine.Ctx) (first int, ok bool) {
 	return len(c.Args), o.check(c)
 }
 
-// readID reads an ID whose second number may be "*", or writes the error.
+// parseID parses an ID whose sequence number may be "*". On failure it writes the error reply.
 func (o *addOptions) parseID(c *engine.Ctx, i int) (ok bool) {
 	text := c.Args[i]
 	if n := len(text); n > 2 && n <= maxIDText && string(text[n-2:]) == "-*" {
@@ -146,7 +146,7 @@ func (o *addOptions) parseID(c *engine.Ctx, i int) (ok bool) {
 	return ok
 }
 
-// next returns the ID of the new entry.
+// nextID returns the ID for the new entry.
 func (o *addOptions) nextID(last ID, now int64) (id ID, errReply reply.Error) {
 	if last == maxID {
 		return id, errExhausted

@@ -13,8 +13,8 @@ var xautoclaimSpec = command.Spec{
 	Number:     333,
 	Group:      command.GroupStream,
 	Since:      "6.2.0",
-	Summary:    "Gives a consumer pending entries that others have had for long",
-	Complexity: "O(N), N the entries that are looked at",
+	Summary:    "Scans a group's pending entries and transfers the idle ones to a consumer",
+	Complexity: "O(N), where N is the number of entries examined",
 	Arity:      -6,
 	Flags:      command.Write | command.Fast | command.Nondeterministic,
 	ACL:        command.CatStream,
@@ -31,7 +31,7 @@ var xautoclaimSpec = command.Spec{
 		{Name: "justid", Type: command.ArgPureToken, Token: "JUSTID", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Answers with the deleted entries too, which are not pending any more."},
+		{Since: "7.0.0", What: "Also returns the IDs of deleted entries, and removes them from the pending entries."},
 	},
 }
 
@@ -41,12 +41,12 @@ const (
 )
 
 const (
-	// attempts is how many pending entries are looked at for each that may be claimed.
+	// autoAttemptsFactor is the number of pending entries that may be examined per entry to claim.
 	autoAttemptsFactor = 10
-	// autoCount is how many may be claimed without a COUNT, maxAutoCount the greatest.
+	// defaultAutoCount is the COUNT to use if none is given, and maxAutoCount is the largest valid COUNT.
 	defaultAutoCount = 100
 	maxAutoCount     = math.MaxInt64 / 16
-	// maxDeleted is how many IDs of deleted entries Redis could not have room for.
+	// maxDeleted is the COUNT above which Redis would fail to allocate its list of deleted IDs.
 	maxDeleted = 1 << 40
 )
 
@@ -92,8 +92,8 @@ func xautoclaim(c *engine.Ctx) {
 	k.autoClaim(c, from, count)
 }
 
-// auto claims up to count entries from an ID on, and writes the answer: where to go on, the entries, and the
-// IDs of those that were deleted, which are not pending any more.
+// autoClaim claims up to count entries, starting at from. It replies with the next cursor, the claimed entries, and the
+// IDs of the deleted entries that it removed from the pending list.
 func (k *claim) autoClaim(c *engine.Ctx, from ID, count int64) {
 	var deleted []ID
 	var claimed reply.Writer

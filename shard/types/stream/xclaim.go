@@ -13,8 +13,8 @@ var xclaimSpec = command.Spec{
 	Number:     334,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Gives a consumer pending entries of others",
-	Complexity: "O(log(N)) an ID, N the pending entries",
+	Summary:    "Transfers the given pending entries to a consumer",
+	Complexity: "O(log(N)) per ID, where N is the number of pending entries",
 	Arity:      -6,
 	Flags:      command.Write | command.Fast | command.Nondeterministic,
 	ACL:        command.CatStream,
@@ -43,16 +43,16 @@ const (
 	errRetryCount reply.Error = "ERR Invalid RETRYCOUNT option argument for XCLAIM"
 )
 
-// claim gives a consumer pending entries.
+// claim transfers pending entries to a consumer.
 type claim struct {
 	s       *Stream
 	group   *group
-	to      *consumer // nil: it has none yet
-	minIdle int64     // at least so many milliseconds
-	time    int64     // of the delivery, Unix milliseconds
-	count   int64     // of deliveries, unknown: one more
-	force   bool      // entries that are not pending become so
-	justID  bool      // IDs only, and the count stays
+	to      *consumer // nil until the first entry is claimed
+	minIdle int64     // in milliseconds
+	time    int64     // delivery time to record, in Unix milliseconds
+	count   int64     // delivery count to record, or unknown to increment it
+	force   bool      // also claim entries that are not pending
+	justID  bool      // reply with IDs only and do not increment the delivery count
 }
 
 func xclaim(c *engine.Ctx) {
@@ -82,7 +82,7 @@ func xclaim(c *engine.Ctx) {
 	n, start := 0, len(c.Out.Buf)
 	for _, id := range ids {
 		if c.Out.Exceeded() {
-			return // only in a saga, which is undone
+			return // happens only in a saga, which is rolled back
 		}
 		d := k.group.pending.get(id)
 		if _, exists := k.s.entries.get(id); !exists {
@@ -100,12 +100,12 @@ func xclaim(c *engine.Ctx) {
 	c.Out.ArrayAt(start, n)
 }
 
-// repeats reports whether an ID occurs more than once.
+// hasDuplicates reports whether an ID occurs more than once.
 func hasDuplicates(ids []ID) bool {
 	return len(ids) > 1 && len(slices.Compact(slices.SortedFunc(slices.Values(ids), ID.Compare))) < len(ids)
 }
 
-// writeEntries appends the entries with these IDs, which is the most that XCLAIM can reply.
+// writeEntries writes the entries with the given IDs, which is the largest reply that XCLAIM could produce.
 func (s *Stream) writeEntries(w *reply.Writer, ids []ID) {
 	for i := 0; i < len(ids) && !w.Exceeded(); i++ {
 		if e, exists := s.entries.get(ids[i]); exists {
@@ -114,7 +114,7 @@ func (s *Stream) writeEntries(w *reply.Writer, ids []ID) {
 	}
 }
 
-// claimFor returns the claim on the group that the arguments name, or writes the error.
+// newClaim returns a claim on the group named in the arguments. On failure it writes the error reply.
 func newClaim(c *engine.Ctx) (k claim, ok bool) {
 	if k.s, ok = find(c); !ok || !checkName(c, 3) {
 		return k, false
@@ -130,7 +130,8 @@ func newClaim(c *engine.Ctx) (k claim, ok bool) {
 	return k, true
 }
 
-// options reads XCLAIM's options, or writes the error. last is what the group was delivered last at least.
+// parseOptions parses the options of XCLAIM. last is the LASTID argument, a lower bound for the group's last delivered
+// ID. On failure it writes the error reply.
 func (k *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 	at := int64(-1)
 	for ; i < len(c.Args); i++ {
@@ -165,8 +166,8 @@ func (k *claim) parseOptions(c *engine.Ctx, i int) (last ID, ok bool) {
 	return last, true
 }
 
-// take gives the consumer an entry that is there, and appends it. d is its last delivery, nil: it is not
-// pending.
+// claimEntry assigns an existing entry to the consumer and writes it to the reply. d is the entry's previous delivery
+// state, or nil if it was not pending.
 func (k *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 	if k.to == nil {
 		k.to = k.s.activeConsumer(c, k.group, c.Args[3])
@@ -190,7 +191,7 @@ func (k *claim) claimEntry(c *engine.Ctx, id ID, d *delivery) {
 	writeEntry(c.Out, &e)
 }
 
-// meet returns the consumer of that name, which has just been seen, and makes it if it is not there.
+// activeConsumer returns the named consumer, creating it if necessary, and marks it as seen now.
 func (s *Stream) activeConsumer(c *engine.Ctx, g *group, name []byte) *consumer {
 	isNew := g.consumer(name) == nil
 	result := s.touchConsumer(g, name, c.Now())

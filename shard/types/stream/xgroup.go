@@ -11,7 +11,7 @@ var xgroupSpec = command.Spec{
 	Number:     336,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Changes consumer groups",
+	Summary:    "Groups the subcommands that manage consumer groups",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -30,7 +30,7 @@ var xgroupCreateSpec = command.Spec{
 	Number:     337,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Makes a consumer group",
+	Summary:    "Creates a consumer group on a stream",
 	Complexity: "O(1)",
 	Arity:      -5,
 	Flags:      command.Write | command.DenyOOM,
@@ -59,7 +59,7 @@ var xgroupSetidSpec = command.Spec{
 	Number:     342,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Sets which entry a group was delivered last",
+	Summary:    "Sets the last delivered ID of a consumer group",
 	Complexity: "O(1)",
 	Arity:      -5,
 	Flags:      command.Write,
@@ -88,7 +88,7 @@ var xgroupDestroySpec = command.Spec{
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
 	Summary:    "Removes a consumer group",
-	Complexity: "O(N), N its pending entries",
+	Complexity: "O(N), where N is the number of its pending entries",
 	Arity:      4,
 	Flags:      command.Write,
 	ACL:        command.CatStream,
@@ -107,7 +107,7 @@ var xgroupCreateconsumerSpec = command.Spec{
 	Number:     338,
 	Group:      command.GroupStream,
 	Since:      "6.2.0",
-	Summary:    "Makes a consumer",
+	Summary:    "Adds a consumer to a consumer group",
 	Complexity: "O(1)",
 	Arity:      5,
 	Flags:      command.Write | command.DenyOOM | command.Nondeterministic,
@@ -128,8 +128,8 @@ var xgroupDelconsumerSpec = command.Spec{
 	Number:     339,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Removes a consumer and what it has pending",
-	Complexity: "O(N), N its pending entries",
+	Summary:    "Removes a consumer and its pending entries",
+	Complexity: "O(N), where N is the number of its pending entries",
 	Arity:      5,
 	Flags:      command.Write,
 	ACL:        command.CatStream,
@@ -144,13 +144,13 @@ var xgroupDelconsumerSpec = command.Spec{
 	},
 }
 
-// XgroupHelpRow is XGROUP HELP's. It has no key, so its handler is a program of the coordinator.
+// XgroupHelpSpec is the spec of XGROUP HELP. The command has no key, so its handler is in package programs.
 var XgroupHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     341,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "What XGROUP can do",
+	Summary:    "Describes the XGROUP subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -165,13 +165,13 @@ const (
 	errBusy reply.Error = "BUSYGROUP Consumer Group name already exists"
 )
 
-// groupOptions are what may follow the ID of XGROUP CREATE and SETID.
+// groupOptions holds the options that follow the ID in XGROUP CREATE and XGROUP SETID.
 type groupOptions struct {
 	entriesRead int64
 	mkStream    bool
 }
 
-// readGroupOptions reads them, or writes the error.
+// parseGroupOptions parses the options of XGROUP CREATE or XGROUP SETID. On failure it writes the error reply.
 func parseGroupOptions(c *engine.Ctx, create bool) (o groupOptions, ok bool) {
 	o.entriesRead = unknown
 	for i := 5; i < len(c.Args); i++ {
@@ -195,7 +195,8 @@ func parseGroupOptions(c *engine.Ctx, create bool) (o groupOptions, ok bool) {
 	return o, true
 }
 
-// findGroup returns the stream and the group, or writes the error. With may the group need not be there.
+// findGroup returns the stream and group named in the arguments, or writes the error. With allowMissing, a missing
+// group is not an error.
 func findGroup(c *engine.Ctx, allowMissing bool) (s *Stream, g *group, ok bool) {
 	if s, ok = find(c); !ok {
 		return nil, nil, false
@@ -211,7 +212,7 @@ func findGroup(c *engine.Ctx, allowMissing bool) (s *Stream, g *group, ok bool) 
 	return s, g, true
 }
 
-// lastOf reads argument 4, an ID or "$" for the last of the stream, or writes the error.
+// parseGroupID parses argument 4, which is an ID or "$" for the stream's last ID. On failure it writes the error reply.
 func parseGroupID(c *engine.Ctx, s *Stream, parse func(text []byte, seq uint64) (ID, bool)) (id ID, ok bool) {
 	if string(c.Args[4]) == "$" {
 		if s != nil {

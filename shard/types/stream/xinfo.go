@@ -11,7 +11,7 @@ var xinfoSpec = command.Spec{
 	Number:     343,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Looks into streams",
+	Summary:    "Groups the subcommands that inspect streams",
 	Complexity: "Depends on the subcommand",
 	Arity:      -2,
 	Route:      command.RouteLocal,
@@ -28,8 +28,8 @@ var xinfoConsumersSpec = command.Spec{
 	Number:     344,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "The consumers of a group",
-	Complexity: "O(N), N the consumers",
+	Summary:    "Lists the consumers of a consumer group",
+	Complexity: "O(N), where N is the number of consumers",
 	Arity:      4,
 	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatStream,
@@ -49,8 +49,8 @@ var xinfoGroupsSpec = command.Spec{
 	Number:     345,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "The consumer groups of a stream",
-	Complexity: "O(N), N the groups",
+	Summary:    "Lists the consumer groups of a stream",
+	Complexity: "O(N), where N is the number of groups",
 	Arity:      3,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatStream,
@@ -62,17 +62,17 @@ var xinfoGroupsSpec = command.Spec{
 		{Name: "key", Type: command.ArgKey},
 	},
 	History: []command.Change{
-		{Since: "7.0.0", What: "Answers with `entries-read` and `lag`."},
+		{Since: "7.0.0", What: "Also returns `entries-read` and `lag`."},
 	},
 }
 
-// XinfoHelpRow is XINFO HELP's. It has no key, so its handler is a program of the coordinator.
+// XinfoHelpSpec is the spec of XINFO HELP. The command has no key, so its handler is in package programs.
 var XinfoHelpSpec = command.Spec{
 	Name:       "help",
 	Number:     346,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "What XINFO can do",
+	Summary:    "Describes the XINFO subcommands",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.Loading | command.Stale,
@@ -80,7 +80,7 @@ var XinfoHelpSpec = command.Spec{
 	Route:      command.RouteSaga,
 }
 
-// findThere returns the key's stream, or writes the error.
+// findExisting returns the key's stream. It writes an error if the key is missing or holds another type.
 func findExisting(c *engine.Ctx) (s *Stream, ok bool) {
 	if s, ok = find(c); ok && s == nil {
 		c.Out.Error(reply.ErrNoSuchKey)
@@ -131,7 +131,7 @@ func xinfoGroups(c *engine.Ctx) {
 	}
 }
 
-// writeProgress appends how many entries a group has read, and how many not.
+// writeProgress writes a group's entries-read and lag fields.
 func (s *Stream) writeProgress(w *reply.Writer, g *group) {
 	w.BulkString("entries-read")
 	writeIntOrNull(w, g.entriesRead, g.entriesRead != unknown)

@@ -13,8 +13,8 @@ var xinfoStreamSpec = command.Spec{
 	Number:     347,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "What a stream is made of",
-	Complexity: "O(1), and O(N) with FULL, N what is listed",
+	Summary:    "Returns the metadata of a stream and, with FULL, its contents",
+	Complexity: "O(1), or O(N) with FULL, where N is the number of items listed",
 	Arity:      -3,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatStream,
@@ -30,11 +30,11 @@ var xinfoStreamSpec = command.Spec{
 	},
 	History: []command.Change{
 		{Since: "6.0.0", What: "Takes `FULL`."},
-		{Since: "7.0.0", What: "Answers with `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, `entries-read` and `lag`."},
+		{Since: "7.0.0", What: "Also returns `max-deleted-entry-id`, `entries-added`, `recorded-first-entry-id`, `entries-read` and `lag`."},
 	},
 }
 
-// fullCount is how many entries XINFO STREAM FULL lists without a COUNT.
+// fullCount is the number of entries that XINFO STREAM FULL lists if COUNT is not given.
 const fullCount = 10
 
 func xinfoStream(c *engine.Ctx) {
@@ -76,7 +76,7 @@ func xinfoStream(c *engine.Ctx) {
 	}
 }
 
-// writeInfo announces so many fields, and appends the first seven.
+// writeInfo writes the header of a map with the given number of fields, followed by the first seven fields.
 func (s *Stream) writeInfo(w *reply.Writer, fields int) {
 	w.Map(fields)
 	w.BulkString("length")
@@ -95,7 +95,8 @@ func (s *Stream) writeInfo(w *reply.Writer, fields int) {
 	writeID(w, s.entries.edgeID(false))
 }
 
-// writeGroup appends a group with at most count pending entries, and as many of each consumer; 0: all.
+// writeGroup writes a group for XINFO STREAM FULL, with up to count pending entries for the group and for each
+// consumer. A count of 0 means all.
 func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
 	w.Map(7)
 	w.BulkString("name")
@@ -134,7 +135,7 @@ func (s *Stream) writeGroup(w *reply.Writer, g *group, count int64) {
 	}
 }
 
-// writeSome appends an array of the first count items, 0: all.
+// writeFirstN writes an array of the first count items. A count of 0 means all.
 func writeFirstN[T any](w *reply.Writer, items *index[T], count int64, write func(ID, *T)) {
 	if count == 0 {
 		count = math.MaxInt64
@@ -149,8 +150,8 @@ func writeFirstN[T any](w *reply.Writer, items *index[T], count int64, write fun
 	})
 }
 
-// radixNodes returns how many nodes a radix tree has whose keys are the nodes' bases, as Redis has it: one at
-// each place where keys part, and one for what several keys, or one alone, go on with.
+// radixNodes returns the number of nodes in the radix tree that Redis would build over the base IDs. That tree has a
+// node at each branch point or leaf, and a node for each run of bytes without a branch.
 func (s *nodes) radixNodes() int64 {
 	if len(s.all) == 0 {
 		return 1
@@ -164,9 +165,9 @@ func (s *nodes) radixNodes() int64 {
 			to++
 		}
 		if to > from {
-			count++ // what they have in common
+			count++ // the common prefix
 		}
-		count++ // the place where they part, or the end
+		count++ // the branch point or leaf
 		if to == idBytes {
 			return
 		}
@@ -176,7 +177,7 @@ func (s *nodes) radixNodes() int64 {
 				end++
 			}
 			if end == 1 && to+1 < idBytes {
-				count += 2 // what the only one goes on with, and its end
+				count += 2 // the suffix of a single key, and its leaf
 			} else {
 				edges(all[:end], to+1)
 			}

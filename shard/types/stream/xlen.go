@@ -10,7 +10,7 @@ var xlenSpec = command.Spec{
 	Number:     348,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Counts the entries of a stream",
+	Summary:    "Returns the number of entries in a stream",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,

@@ -11,8 +11,8 @@ var xpendingSpec = command.Spec{
 	Number:     349,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "What a group has delivered and nobody has acknowledged",
-	Complexity: "O(N), N the entries that are looked at, or the consumers",
+	Summary:    "Lists or summarizes the entries that a consumer group has delivered but not acknowledged",
+	Complexity: "O(N), where N is the number of entries examined or, for the summary, the number of consumers",
 	Arity:      -3,
 	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatStream,
@@ -31,15 +31,15 @@ var xpendingSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes `IDLE`, and ranges without their ends."},
+		{Since: "6.2.0", What: "Takes `IDLE` and exclusive ranges."},
 	},
 }
 
-// pendingFilter is which pending entries XPENDING lists.
+// pendingFilter selects the pending entries that XPENDING lists.
 type pendingFilter struct {
 	from, to ID
 	count    int64
-	minIdle  int64 // at least so many milliseconds, 0: any
+	minIdle  int64 // in milliseconds; 0 disables the filter
 	consumer []byte
 }
 
@@ -69,7 +69,7 @@ func xpending(c *engine.Ctx) {
 	}
 }
 
-// read reads the arguments, or writes the error.
+// parse parses the arguments. On failure it writes the error reply.
 func (f *pendingFilter) parse(c *engine.Ctx) (ok bool) {
 	i := 3
 	if c.ArgIs(i, "IDLE") {
@@ -123,7 +123,8 @@ func (f *pendingFilter) write(c *engine.Ctx, g *group) {
 	c.Out.ArrayAt(start, int(n))
 }
 
-// writeSummary appends how many entries are pending, the first and the last, and how many each consumer has.
+// writeSummary writes the number of pending entries, the smallest and greatest pending ID, and the count for each
+// consumer.
 func writeSummary(w *reply.Writer, g *group) {
 	w.Array(4)
 	w.Int(int64(g.pending.n))

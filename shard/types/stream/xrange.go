@@ -11,8 +11,8 @@ var xrangeSpec = command.Spec{
 	Number:     350,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Entries from one ID to another",
-	Complexity: "O(log(N)+M), N the entries of the stream and M those returned",
+	Summary:    "Returns the stream entries between two IDs",
+	Complexity: "O(log(N)+M), where N is the length of the stream and M is the number of entries returned",
 	Arity:      -4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatStream,
@@ -25,13 +25,14 @@ var xrangeSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes ranges without their ends."},
+		{Since: "6.2.0", What: "Takes exclusive ranges."},
 	},
 }
 
 func xrange(c *engine.Ctx) { replyRange(c, 2, 3, false) }
 
-// rangeOf is XRANGE, and with down XREVRANGE. from and to are the places of the least and the greatest ID.
+// replyRange implements XRANGE and, with reverse, XREVRANGE. from and to are the argument indexes of the lower and the
+// upper bound.
 func replyRange(c *engine.Ctx, from, to int, reverse bool) {
 	first, ok := parseRangeStart(c, from)
 	if !ok {

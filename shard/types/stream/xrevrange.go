@@ -10,8 +10,8 @@ var xrevrangeSpec = command.Spec{
 	Number:     353,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Entries from one ID back to another",
-	Complexity: "O(log(N)+M), N the entries of the stream and M those returned",
+	Summary:    "Returns the stream entries between two IDs, newest first",
+	Complexity: "O(log(N)+M), where N is the length of the stream and M is the number of entries returned",
 	Arity:      -4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatStream,
@@ -24,7 +24,7 @@ var xrevrangeSpec = command.Spec{
 		{Name: "count", Type: command.ArgInteger, Token: "COUNT", Optional: true},
 	},
 	History: []command.Change{
-		{Since: "6.2.0", What: "Takes ranges without their ends."},
+		{Since: "6.2.0", What: "Takes exclusive ranges."},
 	},
 }
 

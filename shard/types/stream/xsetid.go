@@ -11,7 +11,7 @@ var xsetidSpec = command.Spec{
 	Number:     354,
 	Group:      command.GroupStream,
 	Since:      "5.0.0",
-	Summary:    "Sets what a stream knows of the entries that it had",
+	Summary:    "Sets the last ID and related metadata of a stream",
 	Complexity: "O(1)",
 	Arity:      -3,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
@@ -63,7 +63,7 @@ func xsetid(c *engine.Ctx) {
 	}
 }
 
-// readState reads the ID and the options, or writes the error.
+// parseSetID parses the ID and options of XSETID. On failure it writes the error reply.
 func parseSetID(c *engine.Ctx) (to state, ok bool) {
 	if to.last, ok = parseIDArg(c, 2); !ok {
 		return to, false

@@ -12,7 +12,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// bench runs a command on one engine without the harness's own work.
+// bench runs a command directly on an engine, bypassing the overhead of the harness.
 type bench struct {
 	h   *enginetest.Harness
 	req engine.Request
@@ -38,11 +38,11 @@ func (x *bench) run() {
 	x.h.Engine.Handle(&x.req)
 }
 
-// element is a member as redis-benchmark makes it.
+// element formats a member the way redis-benchmark does.
 func element(dst []byte, i int) []byte { return fmt.Appendf(dst[:0], "element:%012d", i) }
 
-// BenchmarkZaddFill is the first million of redis-benchmark's ZADD: each op adds
-// a random one of 1 M members, most of them new.
+// BenchmarkZaddFill mimics the first million ZADDs of redis-benchmark. Each operation adds one of a million members at
+// random, so most additions are new.
 func BenchmarkZaddFill(b *testing.B) {
 	const members = 1_000_000
 	x := newBench(b, "ZADD", "z", "0", "")
@@ -63,7 +63,7 @@ func BenchmarkZaddFill(b *testing.B) {
 	}
 }
 
-// million fills the set with 1 M members, whose scores score tells.
+// fillMillion adds a million members, with scores given by score.
 func (x *bench) fillMillion(score func(i int) int) {
 	args := byteArgs("ZADD", "z", "", "")
 	for _, i := range rand.New(rand.NewPCG(2, 2)).Perm(1_000_000) {
@@ -94,7 +94,7 @@ func BenchmarkZaddRescore(b *testing.B) {
 	}
 }
 
-// BenchmarkElement is what the benchmarks above spend on making their arguments.
+// BenchmarkElement measures the cost of building arguments, which the benchmarks above include.
 func BenchmarkElement(b *testing.B) {
 	r := rand.New(rand.NewPCG(3, 3))
 	var dst []byte
@@ -121,8 +121,7 @@ func BenchmarkZrank(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory shows the bytes that an element of a large set takes, and how
-// long a million random insertions are.
+// BenchmarkMemory reports the bytes per element of a large set and the time for a million random insertions.
 func BenchmarkMemory(b *testing.B) {
 	x := newBench(b, "ZADD", "z", "0", "")
 	for b.Loop() {

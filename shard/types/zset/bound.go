@@ -9,7 +9,7 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// scoreRange is a range of scores; an open end does not belong to it.
+// scoreRange is a range of scores. An open bound is exclusive.
 type scoreRange struct {
 	min, max         float64
 	minOpen, maxOpen bool
@@ -38,9 +38,9 @@ func parseScoreBound(b []byte) (score float64, open, ok bool) {
 	return score, open, ok
 }
 
-// strtod reads a bound as C's strtod does for Redis, which is laxer than a score:
-// space may lead, a NUL ends the text, no text at all is 0, and what is out of
-// range is infinite or 0.
+// strtod parses a range bound as Redis does with C's strtod, which is more lenient than the parser for scores. It
+// allows leading white space, stops at NUL, treats the empty string as 0, and turns out-of-range values into infinity
+// or 0.
 func strtod(b []byte) (v float64, ok bool) {
 	if v, ok = num.ParseFloat(b); ok {
 		return v, true
@@ -55,11 +55,11 @@ func strtod(b []byte) (v float64, ok bool) {
 	if v, ok = num.ParseFloat(b); ok {
 		return v, true
 	}
-	if bytes.IndexByte(b, '_') >= 0 { // Go's syntax, not C's
+	if bytes.IndexByte(b, '_') >= 0 { // Go accepts underscores, but C does not
 		return 0, false
 	}
 	v, err := strconv.ParseFloat(string(b), 64)
-	if errors.Is(err, strconv.ErrSyntax) { // Go wants an exponent in hexadecimal
+	if errors.Is(err, strconv.ErrSyntax) { // Go requires an exponent in hexadecimal floats
 		v, err = strconv.ParseFloat(string(b)+"p0", 64)
 	}
 	if err != nil && !errors.Is(err, strconv.ErrRange) || math.IsNaN(v) {
@@ -68,7 +68,7 @@ func strtod(b []byte) (v float64, ok bool) {
 	return v, true
 }
 
-// end tells that a bound is one of the ends of all strings.
+// lexLimit distinguishes the bounds "-" and "+" from ordinary strings.
 type lexLimit int8
 
 const (
@@ -77,14 +77,14 @@ const (
 	plusInf           // "+"
 )
 
-// lexBound is an end of a range of strings.
+// lexBound is one bound of a lexicographic range.
 type lexBound struct {
 	text  []byte
 	limit lexLimit
 	open  bool
 }
 
-// lexRange is a range of strings.
+// lexRange is a lexicographic range of members.
 type lexRange struct{ min, max lexBound }
 
 func parseLexRange(low, high []byte) (r lexRange, ok bool) {
@@ -98,7 +98,7 @@ func parseLexBound(b []byte) (bound lexBound, ok bool) {
 	if len(b) == 0 {
 		return bound, false
 	}
-	alone := len(b) == 1 || b[1] == 0 // Redis looks for the end of a C string
+	alone := len(b) == 1 || b[1] == 0 // Redis checks for the end of a C string
 	switch {
 	case b[0] == '-' && alone:
 		return lexBound{limit: minusInf, open: true}, true
@@ -123,7 +123,7 @@ func (b *lexBound) compare(member []byte) int {
 	return bytes.Compare(member, b.text)
 }
 
-// empty tells that nothing can be in the range.
+// empty reports whether no member can be in the range.
 func (r *lexRange) empty() bool {
 	if r.min.limit == finite && r.max.limit == finite {
 		c := bytes.Compare(r.min.text, r.max.text)

@@ -7,11 +7,11 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// The changes of a sorted set. Several may follow each other; then comes Store. A
-// journal has a small set as it was before them, and each change of a large one.
+// The methods below modify a sorted set. Any number of them may be called, followed by Store. The undo journal records
+// the previous contents of a small set once, and each individual change to a large set.
 
-// Add adds a member that Find has not found. The set takes its large form if
-// the set, or the member, goes over the limits of the small one.
+// Add adds a member that Find did not find. The set is converted to the large encoding if its size or the member's
+// length exceeds the limits of the small one.
 func (z *ZSet) Add(cfg *engine.Config, at Position, member []byte, score float64) {
 	if z.large == nil && !z.fitsPack(cfg, member) {
 		z.convertToLarge()
@@ -25,7 +25,7 @@ func (z *ZSet) Add(cfg *engine.Config, at Position, member []byte, score float64
 	z.insert(member, score)
 }
 
-// Rescore changes the score of the member at a place.
+// Rescore changes the score of the member at the given position.
 func (z *ZSet) Rescore(at Position, member []byte, score float64) {
 	if z.large != nil {
 		z.large.Rescore(at, member, score)
@@ -36,7 +36,7 @@ func (z *ZSet) Rescore(at Position, member []byte, score float64) {
 	z.insert(member, score)
 }
 
-// Remove removes the member at a place.
+// Remove removes the member at the given position.
 func (z *ZSet) Remove(at Position, member []byte) {
 	if z.large != nil {
 		z.large.Remove(at, member)
@@ -59,7 +59,7 @@ func (z *ZSet) RemoveWindow(w Window) {
 	z.pack = z.pack.DeleteRange(2*w.First, 2*w.N)
 }
 
-// edit begins a change of the pack.
+// edit prepares the listpack for modification.
 func (z *ZSet) edit() {
 	switch {
 	case z.edited:
@@ -72,10 +72,10 @@ func (z *ZSet) edit() {
 	z.edited = true
 }
 
-// firstBytes is room for most sorted sets when they are made.
+// initialPackBytes is the initial capacity of a new sorted set's listpack, which is enough for most sets.
 const initialPackBytes = 512
 
-// insert adds an element to the pack.
+// insert adds an element to the listpack.
 func (z *ZSet) insert(member []byte, score float64) {
 	var scratch [maxScoreText]byte
 	text := appendScore(scratch[:0], score)
@@ -83,7 +83,7 @@ func (z *ZSet) insert(member []byte, score float64) {
 	z.pack = packInsert(z.ks.GrowPacked(z.pack, m.Size()+s.Size()), member, score, text)
 }
 
-// Store ends the changes of a small set, and makes the key if there is none.
+// Store writes back a modified small set, and creates the key if it does not exist.
 func (z *ZSet) Store() {
 	if !z.edited {
 		return
@@ -97,10 +97,10 @@ func (z *ZSet) Store() {
 	z.pack = z.ks.Arena.Val(z.ref)
 }
 
-// enlarge gives the set its large form.
+// convertToLarge converts the set to the large encoding.
 func (z *ZSet) convertToLarge() {
 	if z.ref != 0 {
-		z.edit() // so that it can be undone
+		z.edit() // record the old value for undo
 	}
 	l := newLarge(z.ks)
 	for cur := z.At(0); cur.Valid(); cur.Next() {
@@ -115,8 +115,8 @@ func (z *ZSet) convertToLarge() {
 	z.pack, z.large, z.edited = nil, l, false
 }
 
-// put makes member, score, …, in order and all different, the value of the key, whose
-// record is r.
+// put replaces the key's value with a sorted set. pairs holds alternating members and scores, which must be sorted and
+// distinct. r is the key's current record, or 0.
 func put(c *engine.Ctx, r data.Ref, pairs [][]byte) {
 	longest, total := 0, 0
 	for i := 0; i < len(pairs); i += 2 {
@@ -139,5 +139,5 @@ func put(c *engine.Ctx, r data.Ref, pairs [][]byte) {
 	c.KS.PutPacked(&c.Key, r, keyspace.SortedSet, pack, 0)
 }
 
-// pairOverhead is more than a member takes in a pack beside its text, and its score.
+// pairOverhead is an upper bound on the listpack size of an element, excluding the bytes of its member.
 const pairOverhead = 48

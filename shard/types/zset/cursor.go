@@ -7,16 +7,15 @@ import (
 	"github.com/troupedb/troupe/shard/data/ranktree"
 )
 
-// Cursor is at an element of a sorted set, or at none. A change of the set ends
-// its use.
+// Cursor points to an element of a sorted set in either encoding. Any modification of the set invalidates it.
 type Cursor struct {
 	z       *ZSet
-	off     int // in the pack
+	off     int // offset in the listpack
 	it      ranktree.Iterator
 	scratch [num.MaxIntLen]byte
 }
 
-// At returns a cursor at the element of a rank in [0, Len), else at none.
+// At returns a cursor at the element with the given rank. The cursor is invalid unless rank is in [0, Len).
 func (z *ZSet) At(rank int) Cursor {
 	if z.large != nil {
 		if rank < 0 {
@@ -42,7 +41,7 @@ func (z *ZSet) Seek(score float64) Cursor {
 	return Cursor{z: z, off: off}
 }
 
-// Valid tells whether the cursor is at an element, as the methods below need it.
+// Valid reports whether the cursor points to an element. All other methods require a valid cursor.
 func (c *Cursor) Valid() bool {
 	if c.z.large != nil {
 		return c.it.Valid()
@@ -50,7 +49,7 @@ func (c *Cursor) Valid() bool {
 	return c.off != listpack.None
 }
 
-// Member returns the element's member, until the cursor moves or the set changes.
+// Member returns the element's member. The result is valid until the cursor moves or the set is modified.
 func (c *Cursor) Member() []byte {
 	if l := c.z.large; l != nil {
 		return l.arena.Key(data.Ref(c.it.Ref()))

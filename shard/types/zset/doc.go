@@ -1,14 +1,13 @@
-// Package zset holds sorted sets and their commands.
+// Package zset implements sorted sets and their commands.
 //
-// A small sorted set is a listpack of member, score, member, score in order, as
-// in Redis. A large one is a data.Table of members, each a record whose value is
-// the score, and a ranktree that orders the records. Both forms answer by rank:
-// ranges of scores and of strings are turned into a Window of ranks first, so
-// counting, listing, storing, popping and removing are one piece of code each.
+// As in Redis, a small sorted set is an ordered listpack of alternating members and scores. A large one combines a
+// data.Table of member records, whose values are the scores, with a ranktree that orders those records. Both encodings
+// are accessed by rank. Score and lexicographic ranges are first converted to a Window of ranks, so counting, listing,
+// storing, popping and removing each need only one implementation.
 //
-// Every change of a sorted set is a method of ZSet that takes the keyspace and
-// records how to undo it while a journal is open; handlers never do.
+// All changes go through methods of ZSet, which record undo information while a journal is open, so handlers do not
+// have to.
 //
-// ZUNION and its kind, ZRANGESTORE, ZMPOP and the blocking commands are programs
-// of the coordinator; the steps that only they take are in internal.go.
+// ZUNION and the other multi-key commands, ZRANGESTORE, ZMPOP and the blocking commands are implemented in package
+// programs, using steps that this package provides.
 package zset

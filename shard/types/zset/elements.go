@@ -2,8 +2,8 @@ package zset
 
 import "github.com/troupedb/troupe/shard/reply"
 
-// WriteElements appends at most n elements from place at on, which are there, until they
-// have limit bytes, and returns how many. With down, places are counted from the end.
+// WriteElements writes up to n elements starting at index at, and returns the number written. It stops early once it
+// has written limit bytes. The n elements must exist. With reverse, indexes count from the end.
 func (z *ZSet) WriteElements(w *reply.Writer, at, n int, reverse bool, limit int) (written int) {
 	part, from := Window{First: at, N: n}, len(w.Buf)
 	if reverse {

@@ -10,12 +10,11 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// ScoreBytes is the length of a score where it is kept as a double: the value of a
-// member record, and what AppendScore appends.
+// ScoreBytes is the size of a score stored as a double, both in a member record and in the output of AppendScore.
 const ScoreBytes = 8
 
-// large is the large form: member records found by name, and ranked by a tree
-// that names them by Ref. A record never moves, as its value keeps its length.
+// large is the large encoding of a sorted set. Member records are indexed by name in a table, and ordered by a tree
+// that refers to them by Ref. A record never moves, because its value has a fixed length.
 type large struct {
 	keyspace.Link
 	ks      *keyspace.Keyspace
@@ -23,7 +22,7 @@ type large struct {
 	hash    data.Hasher
 	members data.Table
 	ranks   *ranktree.Tree
-	bytes   int64 // of the member records
+	bytes   int64 // total size of the member records
 }
 
 func newLarge(ks *keyspace.Keyspace) *large {
@@ -33,8 +32,8 @@ func newLarge(ks *keyspace.Keyspace) *large {
 	return l
 }
 
-// charge reports the size of the set's header and rank tree to its keyspace. Every method that changes the tree ends
-// with it.
+// charge reports the memory usage of the set's header and rank tree to its keyspace. Every method that modifies the
+// tree calls it last.
 func (l *large) charge() {
 	l.ks.SetHeapBytes(&l.Link, data.HeapSize(unsafe.Sizeof(*l))+int64(l.ranks.MemBytes()))
 }
@@ -68,7 +67,7 @@ func (l *large) setScore(r data.Ref, score float64) {
 	binary.LittleEndian.PutUint64(l.arena.Val(r), math.Float64bits(score))
 }
 
-// insert adds a member that is not there.
+// insert adds a member, which must not be present.
 func (l *large) insert(h uint64, member []byte, score float64) {
 	r := l.arena.Alloc(0, member, ScoreBytes, 0)
 	l.setScore(r, score)
@@ -91,7 +90,7 @@ func (l *large) remove(r data.Ref, h uint64) {
 	l.charge()
 }
 
-// removeRange removes n elements from rank first on.
+// removeRange removes n elements, starting at rank first.
 func (l *large) removeRange(first, n int) {
 	l.ranks.DeleteRange(first, n, func(_ float64, ref uint32) {
 		r := data.Ref(ref)
@@ -102,8 +101,7 @@ func (l *large) removeRange(first, n int) {
 	l.charge()
 }
 
-// rankOf returns how many elements are before a bound, or with after before the
-// first that is greater.
+// rankOf returns the number of elements that are less than the bound or, if after is set, less than or equal to it.
 func (l *large) rankOf(b *lexBound, after bool) int {
 	switch b.limit {
 	case minusInf:

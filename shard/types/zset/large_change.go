@@ -2,27 +2,28 @@ package zset
 
 import "github.com/troupedb/troupe/shard/data"
 
-// The changes of a large sorted set that a key has: each is reported first.
+// The methods below modify a large sorted set that is stored at a key. Each reports the change to the keyspace before
+// making it.
 
-// Add adds a member that is not there; hash is its hash.
+// Add adds a member, which must not be present. hash is the member's hash.
 func (l *large) Add(hash uint64, member []byte, score float64) {
 	l.ks.WillSet(l, hash, member, 0)
 	l.insert(hash, member, score)
 }
 
-// Rescore changes the score of the member at a place.
+// Rescore changes the score of the member at the given position.
 func (l *large) Rescore(at Position, member []byte, score float64) {
 	l.ks.WillSet(l, at.hash, member, at.ref)
 	l.rescore(at.ref, score)
 }
 
-// Remove removes the member at a place.
+// Remove removes the member at the given position.
 func (l *large) Remove(at Position, member []byte) {
 	l.ks.WillSet(l, at.hash, member, at.ref)
 	l.remove(at.ref, at.hash)
 }
 
-// RemoveRange removes n elements from rank first on.
+// RemoveRange removes n elements, starting at rank first.
 func (l *large) RemoveRange(first, n int) {
 	if l.ks.Observed() {
 		it := l.ranks.At(first)

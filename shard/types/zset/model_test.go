@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is a sorted set as a sorted slice.
+// model represents a sorted set as a sorted slice.
 type model []element
 
 type element struct {
@@ -40,7 +40,7 @@ func (m *model) put(member []byte, score float64) {
 	})
 }
 
-// describe shows content, order and encoding.
+// describe returns the encoding of z and its elements in order.
 func describe(z *ZSet) string {
 	var b strings.Builder
 	fmt.Fprint(&b, z.large != nil)
@@ -50,7 +50,7 @@ func describe(z *ZSet) string {
 	return b.String()
 }
 
-// check compares everything that can be asked of z with the model.
+// check compares the length, iteration order, lookups and ranks of z with the model.
 func (m model) check(t *rapid.T, z *ZSet) {
 	if z.Len() != len(m) {
 		t.Fatalf("%d elements, want %d", z.Len(), len(m))
@@ -66,7 +66,7 @@ func (m model) check(t *rapid.T, z *ZSet) {
 			t.Fatalf("rank %d from the end is %q, want %q", i, reverse.Member(), last.member)
 		}
 		if at := z.Find(want.member); !at.Found || at.Score != want.score {
-			t.Fatalf("%q is not found with %v", want.member, want.score)
+			t.Fatalf("%q not found with score %v", want.member, want.score)
 		}
 		if rank, ok := z.Rank(want.member); !ok || rank != i {
 			t.Fatalf("%q has rank %d, want %d", want.member, rank, i)
@@ -75,7 +75,7 @@ func (m model) check(t *rapid.T, z *ZSet) {
 		reverse.advance()
 	}
 	if up.Valid() || reverse.Valid() {
-		t.Fatal("a walk goes on behind the last element")
+		t.Fatal("iterator is valid past the last element")
 	}
 }
 
@@ -90,11 +90,11 @@ func (m model) checkScores(t *rapid.T, z *ZSet, r scoreRange) {
 		}
 	}
 	if got := z.scoreWindow(&r); got.N != n || n > 0 && got.First != first {
-		t.Fatalf("%+v selects %+v, want %d from %d on", r, got, n, first)
+		t.Fatalf("%+v selects %+v, want %d elements starting at %d", r, got, n, first)
 	}
 }
 
-// one makes a random change to z and to the model.
+// step applies one random change to both z and the model.
 func (m *model) step(t *rapid.T, cfg *engine.Config, z *ZSet) {
 	member := []byte(rapid.SampledFrom([]string{
 		"", "a", "b", "c", "12", "-3", "d", "e", "f", "g", "007", "a long member, too long for a listpack",
@@ -120,8 +120,8 @@ func (m *model) step(t *rapid.T, cfg *engine.Config, z *ZSet) {
 	}
 }
 
-// TestModel changes a sorted set at random, in and out of journals, some of which
-// are rolled back, and compares it with a model after every step.
+// TestModel applies random changes to a sorted set and compares it with a model after each one. Some rounds run under a
+// journal and are rolled back.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ks := keyspace.New(0, 1, 1)
@@ -211,6 +211,6 @@ func TestLimit(t *testing.T) {
 		}
 	}
 	if got := w.limit(0, 0, false); got.N != 0 {
-		t.Errorf("limit 0 0 leaves %+v", got)
+		t.Errorf("limit 0 0 selects %+v, want nothing", got)
 	}
 }

@@ -7,23 +7,23 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// ZSet is the value of a sorted set's key as a command sees it. It is good until the
-// key is changed by others. A key that is not there has a ZSet without elements, whose
-// first element makes the key.
+// ZSet is a command's view of a sorted set key. It is valid until the key is modified by other means. A missing key
+// appears as an empty ZSet, and adding the first element creates the key.
 type ZSet struct {
 	ks    *keyspace.Keyspace
 	key   *keyspace.Key
-	ref   data.Ref      // the key's record; 0: there is no key
-	pack  listpack.Pack // while small; in the record
-	large *large        // else
-	// edited: pack is being changed, and must be stored.
+	ref   data.Ref      // the key's record, or 0 if the key does not exist
+	pack  listpack.Pack // small encoding, stored in the record
+	large *large        // set once the sorted set has outgrown the listpack
+	// edited is set while pack has changes that must be stored.
 	edited bool
 }
 
-// empty is the pack of all keys that are not there. It is never written to.
+// empty is the listpack shared by all missing keys. It is never modified.
 var empty = listpack.New()
 
-// At returns the sorted set in record r, or without a record the one that key may get.
+// At returns the sorted set stored in record r. If r is 0, it returns an empty set that creates key when it is first
+// written to.
 func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) ZSet {
 	z := ZSet{ks: ks, key: key, ref: r, pack: empty}
 	if r == 0 {
@@ -37,8 +37,8 @@ func At(ks *keyspace.Keyspace, key *keyspace.Key, r data.Ref) ZSet {
 	return z
 }
 
-// find returns the key's sorted set and its record, 0 if there is no key. If the key
-// holds another type it writes the error.
+// find returns the key's sorted set and its record, which is 0 if the key does not exist. If the key holds another
+// type, it writes the error.
 func find(c *engine.Ctx) (z ZSet, r data.Ref, ok bool) {
 	if r, ok = c.FindKind(keyspace.SortedSet); !ok {
 		return z, 0, false
@@ -54,18 +54,17 @@ func (z *ZSet) Len() int {
 	return z.pack.Len() / 2
 }
 
-// Place is where a member is in a sorted set, or that it is not there. A change
-// of the set ends its use.
+// Position is the result of looking up a member in a sorted set. Any modification of the set invalidates it.
 type Position struct {
 	Found bool
-	Score float64 // if found
+	Score float64 // valid only if Found
 
-	ref  data.Ref // large: the record
-	hash uint64   // large: of the member
-	off  int      // small: in the pack
+	ref  data.Ref // large encoding: the member's record
+	hash uint64   // large encoding: the member's hash
+	off  int      // small encoding: offset in the listpack
 }
 
-// Find returns the place of member.
+// Find looks up member.
 func (z *ZSet) Find(member []byte) (at Position) {
 	if z.large != nil {
 		return z.large.find(member)
@@ -77,7 +76,7 @@ func (z *ZSet) Find(member []byte) (at Position) {
 	return at
 }
 
-// Rank returns how many elements are before member.
+// Rank returns the number of elements before member.
 func (z *ZSet) Rank(member []byte) (rank int, ok bool) {
 	at := z.Find(member)
 	if !at.Found {
@@ -92,7 +91,7 @@ func (z *ZSet) Rank(member []byte) (rank int, ok bool) {
 	return rank, true
 }
 
-// admits tells whether a pack may get one more element with this member.
+// fitsPack reports whether the set can keep the small encoding after adding member.
 func (z *ZSet) fitsPack(cfg *engine.Config, member []byte) bool {
 	return z.Len() < cfg.ZSetMaxEntries && len(member) <= cfg.ZSetMaxValue && z.pack.Fits(len(member))
 }

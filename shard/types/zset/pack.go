@@ -7,8 +7,8 @@ import (
 	"github.com/troupedb/troupe/shard/data/num"
 )
 
-// The small form: elements in order, each a member and then its score. Offsets
-// are those of members.
+// The small encoding is a listpack of elements in order, each a member followed by its score. The offset of an element
+// is the offset of its member.
 
 // maxScoreText is the length of the longest score as text: a sign, 17 digits, a
 // point, and an exponent with a sign and three digits.
@@ -20,7 +20,7 @@ func packScore(p listpack.Pack, off int) float64 {
 	return scoreOf(p.Get(off + listpack.SizeAt(p[off:])))
 }
 
-// packStep is packScore and packNext in one, for walks. next is p.End() after the last element.
+// packStep combines packScore and packNext for iteration. next is p.End() after the last element.
 func packStep(p listpack.Pack, off int) (score float64, next int) {
 	at := p[off+listpack.SizeAt(p[off:]):]
 	if v := listpack.ValueAt(at); v.IsInt() {
@@ -42,8 +42,7 @@ func scoreOf(v listpack.Value) float64 {
 	return score
 }
 
-// appendScore appends the text under which a pack keeps a score. As in Redis it
-// has no negative zero.
+// appendScore appends a score in the text form stored in a listpack. As in Redis, negative zero is stored as 0.
 func appendScore(dst []byte, score float64) []byte {
 	if score == 0 {
 		return append(dst, '0')
@@ -51,12 +50,11 @@ func appendScore(dst []byte, score float64) []byte {
 	return num.AppendDouble(dst, score)
 }
 
-// packInsert adds an element, whose member is not there, in its place. text is its
-// score's.
+// packInsert inserts an element in order. The member must not be present. text is the score in text form.
 func packInsert(p listpack.Pack, member []byte, score float64, text []byte) listpack.Pack {
 	off := p.First()
 	if off == listpack.None || packCompare(p, p.Prev(p.Last()), score, member) < 0 {
-		return p.Append(member).Append(text) // rising insertion needs no search
+		return p.Append(member).Append(text) // ascending insertion needs no search
 	}
 	for {
 		s, next := packStep(p, off)
@@ -67,7 +65,7 @@ func packInsert(p listpack.Pack, member []byte, score float64, text []byte) list
 	}
 }
 
-// packCompare compares the element at off with another.
+// packCompare compares the element at off with (score, member).
 func packCompare(p listpack.Pack, off int, score float64, member []byte) int {
 	switch s := packScore(p, off); {
 	case s < score:
@@ -79,7 +77,7 @@ func packCompare(p listpack.Pack, off int, score float64, member []byte) int {
 	return bytes.Compare(textOf(p.Get(off), &scratch), member)
 }
 
-// textOf returns the text of a value, in scratch if it is an integer.
+// textOf returns the bytes of v. An integer is formatted into scratch.
 func textOf(v listpack.Value, scratch *[num.MaxIntLen]byte) []byte {
 	if v.IsInt() {
 		return num.AppendInt(scratch[:0], v.Int)

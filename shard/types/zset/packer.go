@@ -9,8 +9,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// Packer makes a small sorted set of elements that come in any order. Its zero value is ready for use, and it is
-// reused after Reset.
+// Packer builds a small sorted set from elements in any order. The zero value is ready for use, and Reset prepares it
+// for reuse.
 type Packer struct {
 	elements []packerElement
 	names    []byte
@@ -19,13 +19,14 @@ type Packer struct {
 
 type packerElement struct {
 	score    float64
-	from, to int // of the member, in names
+	from, to int // range of the member in names
 }
 
-// Reset forgets all elements.
+// Reset removes all elements.
 func (p *Packer) Reset() { p.elements, p.names = p.elements[:0], p.names[:0] }
 
-// Add adds an element, whose member must be new; false: with it the set would not be small.
+// Add adds an element, whose member must be new. It returns false if the set would exceed the limits of the small
+// encoding.
 func (p *Packer) Add(cfg *engine.Config, member []byte, score float64) bool {
 	if len(p.elements) >= cfg.ZSetMaxEntries || len(member) > cfg.ZSetMaxValue || len(p.names)+len(member) > maxPacked {
 		return false
@@ -36,17 +37,17 @@ func (p *Packer) Add(cfg *engine.Config, member []byte, score float64) bool {
 	return true
 }
 
-// maxPacked is more bytes than members of a small set have together, but for strange limits.
+// maxPacked limits the total size of the members in a Packer. It is reached only with unusually high configured limits.
 const maxPacked = 64 << 20
 
-// Each calls f with all elements, in the order in which they came.
+// Each calls f with every element in insertion order.
 func (p *Packer) Each(f func(member []byte, score float64)) {
 	for _, e := range p.elements {
 		f(p.names[e.from:e.to], e.score)
 	}
 }
 
-// Pack returns the set as it is kept, valid until the next call.
+// Pack returns the set as a listpack, which is valid until the next call.
 func (p *Packer) Pack() []byte {
 	slices.SortFunc(p.elements, func(a, b packerElement) int {
 		if c := cmp.Compare(a.score, b.score); c != 0 {

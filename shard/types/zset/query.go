@@ -5,7 +5,7 @@ import (
 	"github.com/troupedb/troupe/shard/reply"
 )
 
-// rangeBy is what a range query's bounds are.
+// rangeBy selects whether the bounds of a range query are ranks, scores or strings.
 type rangeBy int
 
 const (
@@ -14,16 +14,15 @@ const (
 	byLex
 )
 
-// rangeQuery is what ZRANGE and the commands of its kind ask for, which take
-// [key, bound, bound, options…].
+// rangeQuery holds the parsed arguments of ZRANGE and its variants, which have the form "key bound bound [option …]".
 type rangeQuery struct {
 	by         rangeBy
 	reverse    bool
-	fixed      bool // by and reverse are the command's own, not options
+	fixed      bool // by and reverse are implied by the command and cannot be given as options
 	store      bool // for ZRANGESTORE
 	withScores bool
 
-	hasBy         bool // by was an option
+	hasBy         bool // BYSCORE or BYLEX was given
 	offset, count int64
 	start, stop   int64
 	scores        scoreRange
@@ -35,7 +34,7 @@ const (
 	errScoresByLex reply.Error = "ERR syntax error, WITHSCORES not supported in combination with BYLEX"
 )
 
-// parse reads the arguments, or writes the error.
+// parse parses the arguments. On failure it writes the error reply.
 func (q *rangeQuery) parse(c *engine.Ctx) (ok bool) {
 	q.count = -1
 	for i := 4; i < len(c.Args); i++ {
@@ -66,8 +65,7 @@ func (q *rangeQuery) parse(c *engine.Ctx) (ok bool) {
 	return q.parseBounds(c)
 }
 
-// option takes what only ZRANGE and ZRANGESTORE know: REV, and one of BYSCORE and
-// BYLEX.
+// parseOption parses an option that only ZRANGE and ZRANGESTORE accept: REV, or one of BYSCORE and BYLEX.
 func (q *rangeQuery) parseOption(c *engine.Ctx, i int) bool {
 	switch {
 	case c.ArgIs(i, "REV") && !q.reverse:
@@ -104,7 +102,7 @@ func (q *rangeQuery) parseBounds(c *engine.Ctx) (ok bool) {
 	return ok
 }
 
-// window returns what the query selects of z.
+// window returns the elements of z that the query selects.
 func (q *rangeQuery) window(z *ZSet) Window {
 	switch q.by {
 	case byScore:
@@ -115,7 +113,7 @@ func (q *rangeQuery) window(z *ZSet) Window {
 	return z.rankWindow(q.start, q.stop, q.reverse)
 }
 
-// writeRange answers a range query.
+// writeRange runs a range query and writes its reply.
 func writeRange(c *engine.Ctx, q rangeQuery) {
 	if !q.parse(c) {
 		return

@@ -6,20 +6,20 @@ import (
 	"github.com/troupedb/troupe/shard/data/listpack"
 )
 
-// Scores finds scores in a sorted set again and again, until that changes. It reads a listpack
-// once, through which Seek goes from its beginning each time.
+// ScoreSeeker speeds up repeated seeks in a sorted set, and is valid until the set is modified. It decodes a listpack
+// only once, whereas ZSet.Seek scans it from the start on every call.
 type ScoreSeeker struct {
 	z    *ZSet
 	list []ScoreOffset
 }
 
-// ScoreAt is where a listpack has a score.
+// ScoreOffset is the score and listpack offset of one element.
 type ScoreOffset struct {
 	score float64
 	off   int
 }
 
-// Scores returns Scores for z, in the memory of list, which is empty.
+// ScoreSeeker returns a ScoreSeeker for z. It reuses the memory of list, which must be empty.
 func (z *ZSet) ScoreSeeker(list []ScoreOffset) ScoreSeeker {
 	if z.large == nil {
 		for off := listpack.Start; off < z.pack.End(); {
@@ -30,7 +30,7 @@ func (z *ZSet) ScoreSeeker(list []ScoreOffset) ScoreSeeker {
 	return ScoreSeeker{z, list}
 }
 
-// Seek is ZSet.Seek.
+// Seek is equivalent to ZSet.Seek.
 func (s *ScoreSeeker) Seek(score float64) Cursor {
 	if s.z.large != nil {
 		return s.z.Seek(score)

@@ -10,15 +10,15 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// The steps of programs. Scores travel between shards as 8 bytes, little-endian
-// IEEE 754, in bulk strings: nothing is lost, and nothing is formatted.
+// This file implements the steps behind the multi-key sorted set commands. Steps exchange scores as bulk strings of 8
+// bytes in little-endian IEEE 754 format, which is lossless and needs no formatting.
 
-// AppendScore appends a score as steps carry it.
+// AppendScore appends a score in the binary form used between steps.
 func AppendScore(dst []byte, score float64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(score))
 }
 
-// ScoreOf reads what AppendScore wrote.
+// ScoreOf decodes a score written by AppendScore.
 func ScoreOf(b []byte) float64 { return math.Float64frombits(binary.LittleEndian.Uint64(b)) }
 
 func internalSpec(number uint16, name string, arity int, flags command.Flag, access command.KeyAccess) command.Spec {
@@ -40,19 +40,21 @@ var (
 	popManySpec      = internalSpec(314, "~zmpop", 4, command.Write, command.RW|command.Access|command.Delete)
 )
 
-// Names of the steps that handle a large sorted set in slices.
+// Names of the steps that process a large sorted set in chunks.
 const (
-	// Part takes a key, a rank and a number, and replies with about so many elements from there on, see ReadPart.
+	// ChunkStep takes a key, a rank and a count, and replies with up to that many elements starting at that rank. See
+	// ParseChunk.
 	ChunkStep = "~zpart"
-	// Chosen takes a key, a number and what ZRANGESTORE has behind its source. It replies with member, score, … of what
-	// that selects, in rising order; if these are more elements than the number, with the rank of the first and how many
-	// there are.
+	// SelectSmallStep takes a key, a limit and the range arguments of ZRANGESTORE. It replies with the selected members
+	// and scores in ascending order. If there are more than limit elements, it replies with the rank of the first one
+	// and their count instead.
 	SelectSmallStep = "~zchosen"
-	// Extend takes a key and member, score, …, and puts these behind the last ones that the same saga has stored.
+	// ExtendStep takes a key and member and score pairs, and adds them after the elements that the same saga has
+	// already stored.
 	ExtendStep = "~zextend"
 )
 
-// partBytes is about how many bytes an answer to Part has at most.
+// maxChunkBytes is the approximate size limit of a reply of ChunkStep.
 const maxChunkBytes = 1 << 20
 
 func chunk(c *engine.Ctx) {
@@ -60,7 +62,7 @@ func chunk(c *engine.Ctx) {
 	if !ok || r == 0 {
 		return
 	}
-	first, _ := num.ParseInt(c.Args[2]) // both are a program's
+	first, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	limit, _ := num.ParseInt(c.Args[3])
 	n, start := uint64(0), len(c.Out.Buf)
 	c.Out.Buf = append(c.Out.Buf, make([]byte, chunkHeaderBytes)...)
@@ -72,14 +74,15 @@ func chunk(c *engine.Ctx) {
 	binary.LittleEndian.PutUint64(c.Out.Buf[start:], n)
 }
 
-const chunkHeaderBytes = 8 // bytes
+const chunkHeaderBytes = 8
 
-// ReadPart returns how many elements an answer to Part has, and these: member, score, …, as bulk strings.
+// ParseChunk splits a reply of ChunkStep into the number of elements and their members and scores, which are
+// alternating bulk strings.
 func ParseChunk(resp []byte) (n int, entries []byte) {
 	return int(binary.LittleEndian.Uint64(resp)), resp[chunkHeaderBytes:]
 }
 
-// entries (~zentries key) replies with member, score, … of all elements.
+// entries (~zentries key) replies with all members and their scores.
 func entries(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok {
@@ -92,7 +95,8 @@ func entries(c *engine.Ctx) {
 	writeEntries(c, &z, Window{0, z.Len()})
 }
 
-// few (~zfew key most) is entries if there are no more than so many elements, else it replies with their number.
+// smallEntries (~zfew key limit) is like entries if the set has at most limit elements, and otherwise replies with
+// their count.
 func smallEntries(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok {
@@ -102,7 +106,7 @@ func smallEntries(c *engine.Ctx) {
 	if r != 0 {
 		n = z.Len()
 	}
-	switch limit, _ := num.ParseInt(c.Args[2]); { // a program's number
+	switch limit, _ := num.ParseInt(c.Args[2]); { // generated internally, so always valid
 	case int64(n) > limit:
 		c.Out.Int(int64(n))
 	case n == 0:
@@ -125,7 +129,7 @@ func writeEntry(c *engine.Ctx, at *Cursor) {
 	c.Out.Bulk(AppendScore(scratch[:0], at.Score()))
 }
 
-// scores (~zscores key member …) replies with a score or null for each member.
+// scores (~zscores key member …) replies with the score of each member, or null if it is missing.
 func scores(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok {
@@ -145,12 +149,12 @@ func scores(c *engine.Ctx) {
 }
 
 func selectSmall(c *engine.Ctx) {
-	limit, _ := num.ParseInt(c.Args[2]) // a program's
+	limit, _ := num.ParseInt(c.Args[2]) // generated internally, so always valid
 	c.Args = slices.Delete(slices.Clone(c.Args), 2, 3)
 	writeSelection(c, int(limit))
 }
 
-// choose replies as Chosen says.
+// writeSelection writes the reply described at SelectSmallStep.
 func writeSelection(c *engine.Ctx, limit int) {
 	q := rangeQuery{store: true}
 	if !q.parse(c) {
@@ -174,9 +178,8 @@ func writeSelection(c *engine.Ctx, limit int) {
 	c.Out.Int(int64(w.N))
 }
 
-// store (~zstore key event member score …) makes the key a sorted set of these
-// elements, which are in order and all different, or deletes it if there are none,
-// and replies with their number.
+// store (~zstore key event member score …) replaces the key with a sorted set of the given elements, or deletes it if
+// there are none, and replies with their count. The elements must be sorted and distinct.
 func store(c *engine.Ctx) {
 	pairs := c.Args[3:]
 	r := c.Find()
@@ -204,14 +207,14 @@ func extend(c *engine.Ctx) {
 	c.Changed(0, "")
 }
 
-// The ends as arguments of the steps that pop.
+// Arguments that select the end from which a step pops.
 const (
 	MinArg = "MIN"
 	MaxArg = "MAX"
 )
 
-// popOne (~zpop key MIN|MAX) replies with key, member and score, or with nothing
-// at all if the key is no sorted set: so blocked commands are served.
+// popOne (~zpop key MIN|MAX) pops one element and replies with the key, member and score. It writes nothing if the key
+// does not exist. It is also used to serve blocked clients.
 func popOne(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok || r == 0 {
@@ -225,8 +228,8 @@ func popOne(c *engine.Ctx) {
 	removePopped(c, &z, w, from)
 }
 
-// popMany (~zmpop key MIN|MAX count) replies with the key and pairs of member and
-// score, or with nothing at all if the key is no sorted set.
+// popMany (~zmpop key MIN|MAX count) pops up to count elements and replies with the key and member and score pairs. It
+// writes nothing if the key does not exist.
 func popMany(c *engine.Ctx) {
 	z, r, ok := find(c)
 	if !ok || r == 0 {
@@ -234,7 +237,7 @@ func popMany(c *engine.Ctx) {
 	}
 	count, ok := num.ParseInt(c.Args[3])
 	if !ok {
-		panic("zset: ~zmpop with a count that is no number")
+		panic("zset: ~zmpop called with a non-numeric count")
 	}
 	from := popEnd(c.ArgIs(2, MaxArg))
 	w := z.popWindow(from, count)

@@ -9,12 +9,12 @@ import (
 	"github.com/troupedb/troupe/shard/keyspace"
 )
 
-// How a sorted set moves to another node: see keyspace.Walk. Its elements travel
-// in the order of its table; the ranks follow from the scores.
+// This file implements the interfaces used to transfer a sorted set to another node. See keyspace.SnapshotScan.
+// Elements are sent in table order, and the receiver rebuilds the ranks from the scores.
 
 var _ keyspace.TableObject = (*large)(nil)
 
-// Maker makes sorted sets that come from another node.
+// Maker returns the constructors that rebuild sorted sets received from another node.
 func Maker() keyspace.Maker {
 	return keyspace.Maker{
 		Packed: func(content []byte) bool {
@@ -24,7 +24,7 @@ func Maker() keyspace.Maker {
 	}
 }
 
-// scored tells whether a pack is members in order, each with a score.
+// validPack reports whether p consists of member and score pairs in the correct order.
 func validPack(p listpack.Pack) bool {
 	if p.Len()%2 != 0 {
 		return false

@@ -2,12 +2,11 @@ package zset
 
 import "github.com/troupedb/troupe/shard/data/listpack"
 
-// Window is the N elements of a sorted set from rank First on.
+// Window selects N consecutive elements of a sorted set, starting at rank First.
 type Window struct{ First, N int }
 
-// ranks returns the window between two ranks, both included, as clients give
-// them: negative ones count from the end. With reverse they count from the
-// greatest element down.
+// rankWindow returns the window between two inclusive ranks as given by a client. Negative ranks count from the end.
+// With reverse, rank 0 is the greatest element.
 func (z *ZSet) rankWindow(start, stop int64, reverse bool) Window {
 	n := int64(z.Len())
 	if start < 0 {
@@ -27,9 +26,8 @@ func (z *ZSet) rankWindow(start, stop int64, reverse bool) Window {
 	return w
 }
 
-// limit returns what is left of w, walked from its first element or with reverse
-// from its last, after offset elements were passed over: count of them, or all
-// if count is negative. Nothing is left after a negative offset.
+// limit applies a LIMIT clause to w. It skips offset elements and keeps the next count, or all the rest if count is
+// negative. With reverse, it starts from the last element. A negative offset gives an empty window.
 func (w Window) limit(offset, count int64, reverse bool) Window {
 	if offset < 0 || offset >= int64(w.N) {
 		return Window{}
@@ -44,7 +42,7 @@ func (w Window) limit(offset, count int64, reverse bool) Window {
 	return Window{First: w.First + int(offset), N: int(count)}
 }
 
-// walker goes over the elements of a window:
+// walker iterates over the elements of a window:
 //
 //	for at := z.walk(w, reverse); at.left > 0; at.advance() { … }
 type walker struct {
@@ -53,7 +51,7 @@ type walker struct {
 	reverse bool
 }
 
-// walk begins at the first element of a window, or with reverse at its last.
+// walk returns a walker at the first element of a window, or at the last one if reverse is set.
 func (z *ZSet) walk(w Window, reverse bool) walker {
 	rank := w.First
 	if reverse {
@@ -71,7 +69,7 @@ func (w *walker) advance() {
 	}
 }
 
-// between returns the window of elements from rank first up to end.
+// between returns the window of the ranks in [first, end).
 func between(first, end int) Window {
 	if first >= end {
 		return Window{}
@@ -79,7 +77,7 @@ func between(first, end int) Window {
 	return Window{first, end - first}
 }
 
-// scores returns the window of the scores in r.
+// scoreWindow returns the window of the elements whose scores are in r.
 func (z *ZSet) scoreWindow(r *scoreRange) Window {
 	if l := z.large; l != nil {
 		return between(l.ranks.RankScore(r.min, r.minOpen), l.ranks.RankScore(r.max, !r.maxOpen))
@@ -97,10 +95,9 @@ func (z *ZSet) scoreWindow(r *scoreRange) Window {
 	return between(first, end)
 }
 
-// strings returns the window of the members in r. That is meant for sets whose
-// scores are all equal; of others a small set gives what Redis gives: all up to the
-// first that is out of range on the far side, walked from the first that is
-// within on the near side, which with reverse is the greater end.
+// lexWindow returns the window of the members in r. It is meant for sets in which all scores are equal. For other small
+// sets it behaves like Redis: it starts at the first member that satisfies the near bound and stops at the first member
+// that violates the far bound. With reverse, the near bound is the upper one.
 func (z *ZSet) lexWindow(r *lexRange, reverse bool) Window {
 	if r.empty() {
 		return Window{}
@@ -127,7 +124,7 @@ func (z *ZSet) lexWindow(r *lexRange, reverse bool) Window {
 	return between(first, end)
 }
 
-// stringsDown is strings from the last element down.
+// lexWindowReverse is lexWindow for a small set, scanning backward from the last element.
 func (z *ZSet) lexWindowReverse(r *lexRange, cur *Cursor) Window {
 	end := z.Len()
 	for ; cur.Valid() && !r.belowMax(cur.Member()); cur.Prev() {

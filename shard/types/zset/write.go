@@ -4,8 +4,8 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-// announce begins a reply of n elements: with scores a flat array in RESP2 and
-// an array of pairs in RESP3.
+// writeHeader writes the array header for n elements. With scores, the reply is a flat array in RESP2 and an array of
+// pairs in RESP3.
 func writeHeader(c *engine.Ctx, n int, withScores bool) {
 	if withScores && !c.Out.Resp3() {
 		n *= 2
@@ -13,7 +13,7 @@ func writeHeader(c *engine.Ctx, n int, withScores bool) {
 	c.Out.Array(n)
 }
 
-// writeElement writes one of the announced elements.
+// writeElement writes one element of a reply started with writeHeader.
 func writeElement(c *engine.Ctx, cur *Cursor, withScores bool) {
 	if !withScores {
 		c.Out.Bulk(cur.Member())
@@ -26,8 +26,7 @@ func writeElement(c *engine.Ctx, cur *Cursor, withScores bool) {
 	c.Out.Double(cur.Score())
 }
 
-// writeWindow replies with the elements of a window, with reverse from its last
-// to its first.
+// writeWindow replies with the elements of a window, in descending order if reverse is set.
 func writeWindow(c *engine.Ctx, z *ZSet, w Window, reverse, withScores bool) {
 	if c.Slice.IsFirst() {
 		writeHeader(c, w.N, withScores)
@@ -42,7 +41,7 @@ func writeWindow(c *engine.Ctx, z *ZSet, w Window, reverse, withScores bool) {
 	}
 }
 
-// writeScore replies with a member's score.
+// writeScore replies with a member's score, or with null if the member is missing.
 func writeScore(c *engine.Ctx, z *ZSet, member []byte) {
 	if at := z.Find(member); at.Found {
 		c.Out.Double(at.Score)
@@ -51,7 +50,7 @@ func writeScore(c *engine.Ctx, z *ZSet, member []byte) {
 	c.Out.Null()
 }
 
-// deleteIfEmpty removes the key if z has no element left.
+// deleteIfEmpty deletes the key if z has no elements left.
 func deleteIfEmpty(c *engine.Ctx, z *ZSet) {
 	if z.Len() == 0 {
 		c.DeleteEmpty()

@@ -12,8 +12,8 @@ var zaddSpec = command.Spec{
 	Number:     234,
 	Group:      command.GroupSortedSet,
 	Since:      "1.2.0",
-	Summary:    "Adds members to a sorted set, or changes their scores",
-	Complexity: "O(log(N)) a member, N the members of the sorted set",
+	Summary:    "Adds members to a sorted set, or updates their scores",
+	Complexity: "O(log(N)) per member, where N is the size of the sorted set",
 	Arity:      -4,
 	Flags:      command.Write | command.DenyOOM | command.Fast,
 	ACL:        command.CatSortedSet,
@@ -37,7 +37,7 @@ var zaddSpec = command.Spec{
 		}},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes several members."},
+		{Since: "2.4.0", What: "Takes multiple members."},
 		{Since: "3.0.2", What: "Takes `XX`, `NX`, `CH` and `INCR`."},
 		{Since: "6.2.0", What: "Takes `GT` and `LT`."},
 	},
@@ -49,12 +49,12 @@ const (
 	errIncrPairs reply.Error = "ERR INCR option supports a single increment-element pair"
 )
 
-// addOptions are the words between ZADD's key and its first score.
+// addOptions holds the options of ZADD between the key and the first score.
 type addOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
 func zadd(c *engine.Ctx) { add(c, addOptions{}) }
 
-// add is ZADD, and ZINCRBY, which takes the same options.
+// add implements ZADD and ZINCRBY, which accepts the same options.
 func add(c *engine.Ctx, o addOptions) {
 	pairs := o.parse(c)
 	if errReply := o.check(len(pairs)); errReply != "" {
@@ -77,7 +77,7 @@ func add(c *engine.Ctx, o addOptions) {
 	o.addAll(c, &z, scores, pairs)
 }
 
-// parse reads the options and returns the scores and members after them.
+// parse parses the options and returns the score and member pairs that follow them.
 func (o *addOptions) parse(c *engine.Ctx) (pairs [][]byte) {
 	i := 2
 	for ; i < len(c.Args); i++ {
@@ -115,7 +115,7 @@ func (o *addOptions) check(argc int) reply.Error {
 	return ""
 }
 
-// addAll gives the second of each of pairs its score.
+// addAll assigns scores[i] to the member pairs[2*i+1] and writes the reply.
 func (o *addOptions) addAll(c *engine.Ctx, z *ZSet, scores []float64, pairs [][]byte) {
 	added, updated := 0, 0
 	last := skipped
@@ -123,7 +123,7 @@ func (o *addOptions) addAll(c *engine.Ctx, z *ZSet, scores []float64, pairs [][]
 	for i := range scores {
 		last, score = o.add(c, z, pairs[2*i+1], scores[i])
 		switch last {
-		case notANumber: // it was the only one
+		case notANumber: // INCR takes only one pair, so nothing needs to be stored
 			c.Out.Error(reply.ErrNaN)
 			return
 		case inserted:
@@ -146,7 +146,8 @@ func (o *addOptions) addAll(c *engine.Ctx, z *ZSet, scores []float64, pairs [][]
 	}
 }
 
-// AddScores is ZADD of members whose scores are known, with the options NX, XX and CH.
+// AddScores runs ZADD with already parsed scores and the NX, XX and CH options. The members are at the odd indexes of
+// pairs.
 func AddScores(c *engine.Ctx, nx, xx, ch bool, scores []float64, pairs [][]byte) {
 	o := addOptions{nx: nx, xx: xx, ch: ch}
 	if z, _, ok := find(c); ok {
@@ -168,18 +169,18 @@ func (o *addOptions) changed(c *engine.Ctx, added, updated int) {
 	}
 }
 
-// outcome is what became of one member.
+// outcome is the result of adding one member.
 type outcome int
 
 const (
-	skipped outcome = iota // by an option
+	skipped outcome = iota // prevented by NX, XX, GT or LT
 	unchanged
 	inserted
 	rescored
-	notANumber // the sum; nothing was changed
+	notANumber // the increment produced NaN, so nothing changed
 )
 
-// add gives one member its score, which is returned.
+// add adds or updates one member, and returns the outcome and the new score.
 func (o *addOptions) add(c *engine.Ctx, z *ZSet, member []byte, score float64) (outcome, float64) {
 	at := z.Find(member)
 	if !at.Found {

@@ -10,7 +10,7 @@ var zcardSpec = command.Spec{
 	Number:     235,
 	Group:      command.GroupSortedSet,
 	Since:      "1.2.0",
-	Summary:    "How many members a sorted set has",
+	Summary:    "Returns the number of members in a sorted set",
 	Complexity: "O(1)",
 	Arity:      2,
 	Flags:      command.ReadOnly | command.Fast,

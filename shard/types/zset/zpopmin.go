@@ -12,8 +12,8 @@ var zpopminSpec = command.Spec{
 	Number:     247,
 	Group:      command.GroupSortedSet,
 	Since:      "5.0.0",
-	Summary:    "Takes the members with the lowest scores",
-	Complexity: "O(log(N)*M), N the members of the sorted set and M those removed",
+	Summary:    "Removes and returns the members with the lowest scores",
+	Complexity: "O(log(N)*M), where N is the size of the sorted set and M is the number of members removed",
 	Arity:      -2,
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatSortedSet,
@@ -44,7 +44,7 @@ func (e popEnd) event() string {
 	return "zpopmin"
 }
 
-// pop is ZPOPMIN and ZPOPMAX. With a count the elements are pairs in RESP3.
+// pop implements ZPOPMIN and ZPOPMAX. If a count is given, the elements are returned as pairs in RESP3.
 func pop(c *engine.Ctx, from popEnd) {
 	if len(c.Args) > 3 {
 		c.Out.Error(reply.ErrSyntax)
@@ -76,7 +76,7 @@ func pop(c *engine.Ctx, from popEnd) {
 	removePopped(c, &z, w, from)
 }
 
-// popWindow returns the window of up to count elements at an end.
+// popWindow returns the window of up to count elements at the given end.
 func (z *ZSet) popWindow(from popEnd, count int64) Window {
 	n := z.Len()
 	if count > int64(n) {
@@ -88,7 +88,7 @@ func (z *ZSet) popWindow(from popEnd, count int64) Window {
 	return Window{First: 0, N: int(count)}
 }
 
-// writeFlat appends member and score of a window of one element.
+// writeFlat writes the member and score of a one-element window, without an array header.
 func writeFlat(c *engine.Ctx, z *ZSet, w Window) {
 	cur := z.At(w.First)
 	c.Out.Bulk(cur.Member())

@@ -14,8 +14,8 @@ var zrandmemberSpec = command.Spec{
 	Number:     248,
 	Group:      command.GroupSortedSet,
 	Since:      "6.2.0",
-	Summary:    "Random members of a sorted set",
-	Complexity: "O(N), N the members returned",
+	Summary:    "Returns random members of a sorted set",
+	Complexity: "O(N), where N is the number of members returned",
 	Arity:      -2,
 	Flags:      command.ReadOnly | command.Nondeterministic,
 	ACL:        command.CatSortedSet,
@@ -46,7 +46,7 @@ func zrandmember(c *engine.Ctx) {
 	}
 }
 
-// writeRandom writes an element chosen evenly.
+// writeRandom writes a uniformly chosen element.
 func writeRandom(c *engine.Ctx, z *ZSet, withScores bool) {
 	cur := z.At(c.Rand.Intn(z.Len()))
 	writeElement(c, &cur, withScores)
@@ -88,7 +88,7 @@ func zrandmemberCount(c *engine.Ctx) {
 	}
 }
 
-// writeDraws writes count elements that may repeat.
+// writeWithRepeats writes count random elements, which may repeat.
 func writeWithRepeats(c *engine.Ctx, z *ZSet, count int64, withScores bool) {
 	draws, ok := sample.Start(c, count)
 	if !ok {
@@ -102,7 +102,7 @@ func writeWithRepeats(c *engine.Ctx, z *ZSet, count int64, withScores bool) {
 	}
 }
 
-// writeFew writes count different elements of many.
+// writeDistinct writes count distinct random elements. count should be small relative to the size of the set.
 func writeDistinct(c *engine.Ctx, z *ZSet, count int, withScores bool) {
 	writeHeader(c, count, withScores)
 	drawn := make(map[int]struct{}, count)

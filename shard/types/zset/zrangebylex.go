@@ -10,8 +10,8 @@ var zrangebylexSpec = command.Spec{
 	Number:     250,
 	Group:      command.GroupSortedSet,
 	Since:      "2.8.9",
-	Summary:    "The members between two strings",
-	Complexity: "O(log(N)+M), N the members of the sorted set and M those returned",
+	Summary:    "Returns the members within a lexicographic range",
+	Complexity: "O(log(N)+M), where N is the size of the sorted set and M is the number of members returned",
 	Arity:      -4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSortedSet,
@@ -27,7 +27,7 @@ var zrangebylexSpec = command.Spec{
 		}},
 	},
 	Deprecated: "6.2.0",
-	ReplacedBy: "`ZRANGE` and its `BYLEX`",
+	ReplacedBy: "`ZRANGE` with `BYLEX`",
 }
 
 func zrangebylex(c *engine.Ctx) { writeRange(c, rangeQuery{by: byLex, fixed: true}) }

@@ -10,8 +10,8 @@ var zrangebyscoreSpec = command.Spec{
 	Number:     251,
 	Group:      command.GroupSortedSet,
 	Since:      "1.0.5",
-	Summary:    "The members between two scores",
-	Complexity: "O(log(N)+M), N the members of the sorted set and M those returned",
+	Summary:    "Returns the members whose scores are within a range",
+	Complexity: "O(log(N)+M), where N is the size of the sorted set and M is the number of members returned",
 	Arity:      -4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSortedSet,
@@ -31,7 +31,7 @@ var zrangebyscoreSpec = command.Spec{
 		{Since: "2.0.0", What: "Takes `WITHSCORES`."},
 	},
 	Deprecated: "6.2.0",
-	ReplacedBy: "`ZRANGE` and its `BYSCORE`",
+	ReplacedBy: "`ZRANGE` with `BYSCORE`",
 }
 
 func zrangebyscore(c *engine.Ctx) { writeRange(c, rangeQuery{by: byScore, fixed: true}) }

@@ -11,7 +11,7 @@ var zremSpec = command.Spec{
 	Group:      command.GroupSortedSet,
 	Since:      "1.2.0",
 	Summary:    "Removes members from a sorted set",
-	Complexity: "O(M*log(N)), N the members of the sorted set and M those removed",
+	Complexity: "O(M*log(N)), where N is the size of the sorted set and M is the number of members removed",
 	Arity:      -3,
 	Flags:      command.Write | command.Fast,
 	ACL:        command.CatSortedSet,
@@ -22,7 +22,7 @@ var zremSpec = command.Spec{
 		{Name: "member", Type: command.ArgString, Multiple: true},
 	},
 	History: []command.Change{
-		{Since: "2.4.0", What: "Takes several members."},
+		{Since: "2.4.0", What: "Takes multiple members."},
 	},
 }
 

@@ -10,8 +10,8 @@ var zremrangebyrankSpec = command.Spec{
 	Number:     256,
 	Group:      command.GroupSortedSet,
 	Since:      "2.0.0",
-	Summary:    "Removes the members between two ranks",
-	Complexity: "O(log(N)+M), N the members of the sorted set and M those removed",
+	Summary:    "Removes the members within a range of ranks",
+	Complexity: "O(log(N)+M), where N is the size of the sorted set and M is the number of members removed",
 	Arity:      4,
 	Flags:      command.Write,
 	ACL:        command.CatSortedSet,
@@ -36,10 +36,10 @@ func zremrangebyrank(c *engine.Ctx) {
 	removeWindow(c, "zremrangebyrank", func(z ZSet) Window { return z.rankWindow(start, stop, false) })
 }
 
-// removedAsRead is how many elements are read in the time in which one is removed.
+// removalCost is the cost of removing one element, measured in element reads.
 const removalCost = 8
 
-// removeWindow removes the window that of finds.
+// removeWindow removes the elements that selectWindow returns, and replies with their number.
 func removeWindow(c *engine.Ctx, event string, selectWindow func(ZSet) Window) {
 	z, r, ok := find(c)
 	if !ok {

@@ -10,8 +10,8 @@ var zrevrangeSpec = command.Spec{
 	Number:     258,
 	Group:      command.GroupSortedSet,
 	Since:      "1.2.0",
-	Summary:    "The members within a range of ranks, highest score first",
-	Complexity: "O(log(N)+M), N the members of the sorted set and M those returned",
+	Summary:    "Returns the members within a range of ranks, highest score first",
+	Complexity: "O(log(N)+M), where N is the size of the sorted set and M is the number of members returned",
 	Arity:      -4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSortedSet,
@@ -24,7 +24,7 @@ var zrevrangeSpec = command.Spec{
 		{Name: "withscores", Type: command.ArgPureToken, Token: "WITHSCORES", Optional: true},
 	},
 	Deprecated: "6.2.0",
-	ReplacedBy: "`ZRANGE` and its `REV`",
+	ReplacedBy: "`ZRANGE` with `REV`",
 }
 
 func zrevrange(c *engine.Ctx) { writeRange(c, rangeQuery{by: byRank, reverse: true, fixed: true}) }

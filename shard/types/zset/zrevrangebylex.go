@@ -10,8 +10,8 @@ var zrevrangebylexSpec = command.Spec{
 	Number:     259,
 	Group:      command.GroupSortedSet,
 	Since:      "2.8.9",
-	Summary:    "The members between two strings, last string first",
-	Complexity: "O(log(N)+M), N the members of the sorted set and M those returned",
+	Summary:    "Returns the members within a lexicographic range, in descending order",
+	Complexity: "O(log(N)+M), where N is the size of the sorted set and M is the number of members returned",
 	Arity:      -4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSortedSet,
@@ -27,7 +27,7 @@ var zrevrangebylexSpec = command.Spec{
 		}},
 	},
 	Deprecated: "6.2.0",
-	ReplacedBy: "`ZRANGE` and its `REV` and `BYLEX`",
+	ReplacedBy: "`ZRANGE` with `REV` and `BYLEX`",
 }
 
 func zrevrangebylex(c *engine.Ctx) { writeRange(c, rangeQuery{by: byLex, reverse: true, fixed: true}) }

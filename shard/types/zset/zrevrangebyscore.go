@@ -10,8 +10,8 @@ var zrevrangebyscoreSpec = command.Spec{
 	Number:     260,
 	Group:      command.GroupSortedSet,
 	Since:      "2.2.0",
-	Summary:    "The members between two scores, highest first",
-	Complexity: "O(log(N)+M), N the members of the sorted set and M those returned",
+	Summary:    "Returns the members whose scores are within a range, highest first",
+	Complexity: "O(log(N)+M), where N is the size of the sorted set and M is the number of members returned",
 	Arity:      -4,
 	Flags:      command.ReadOnly,
 	ACL:        command.CatSortedSet,
@@ -31,7 +31,7 @@ var zrevrangebyscoreSpec = command.Spec{
 		{Since: "2.1.6", What: "`min` and `max` may be exclusive."},
 	},
 	Deprecated: "6.2.0",
-	ReplacedBy: "`ZRANGE` and its `REV` and `BYSCORE`",
+	ReplacedBy: "`ZRANGE` with `REV` and `BYSCORE`",
 }
 
 func zrevrangebyscore(c *engine.Ctx) {

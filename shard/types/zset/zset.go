@@ -2,7 +2,7 @@ package zset
 
 import "github.com/troupedb/troupe/shard/engine"
 
-// Commands are the commands of this package.
+// Commands lists the commands that this package implements.
 var Commands = []engine.Command{
 	{Spec: &zaddSpec, Run: zadd},
 	{Spec: &zcardSpec, Run: zcard},

@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/shard/types/zset"
 )
 
-// line splits a command line once, for runs that must not allocate.
+// byteArgs converts arguments to byte slices in advance, so that measured runs do not allocate.
 func byteArgs(argc ...string) (args [][]byte) {
 	for _, w := range argc {
 		args = append(args, []byte(w))
@@ -22,10 +22,10 @@ func byteArgs(argc ...string) (args [][]byte) {
 	return args
 }
 
-// encoding returns how the value of a key is encoded.
+// encoding returns the encoding of the value at key.
 func encoding(h *enginetest.Harness, key string) string { return h.Engine.KS.Encoding(h.Record(key)) }
 
-// bothForms runs a test with small sets, and with every set in the large form.
+// bothEncodings runs f once with the listpack encoding and once with the skiplist encoding.
 func bothEncodings(t *testing.T, f func(t *testing.T, h *enginetest.Harness)) {
 	for _, c := range []struct {
 		name    string
@@ -70,7 +70,7 @@ func TestAdd(t *testing.T) {
 	})
 }
 
-// A listpack has no negative zero, as in Redis.
+// TestZeroSign verifies that, as in Redis, only the skiplist encoding preserves negative zero.
 func TestZeroSign(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, h *enginetest.Harness) {
 		h.Expect("ZADD z INCR -0 m", "$2 -0")
@@ -157,7 +157,7 @@ func TestWrongType(t *testing.T) {
 	}
 }
 
-// What a large set has taken from the arena goes back, however it ends.
+// TestMemory verifies that a large set returns its arena memory, whether it is emptied or deleted.
 func TestMemory(t *testing.T) {
 	h := enginetest.New(t, zset.Commands)
 	h.Do("ZADD other 1 x")
@@ -176,7 +176,7 @@ func TestMemory(t *testing.T) {
 		h.Do(fmt.Sprintf("ZREM z member:%d", i))
 	}
 	if got := h.Engine.KS.Arena.Used(); got != empty {
-		t.Errorf("%d bytes are left of removed elements", got-empty)
+		t.Errorf("%d bytes leaked after removing all elements", got-empty)
 	}
 	fill()
 	h.Do("~zstore z event")
@@ -184,7 +184,7 @@ func TestMemory(t *testing.T) {
 		h.Engine.KS.Collect(10)
 	}
 	if got := h.Engine.KS.Arena.Used(); got != empty {
-		t.Errorf("%d bytes are left of a deleted set", got-empty)
+		t.Errorf("%d bytes leaked after deleting the set", got-empty)
 	}
 }
 
@@ -199,7 +199,7 @@ func TestScanReturnsAllMembers(t *testing.T) {
 		for i := 5; i < len(argc); i += 4 {
 			seen[argc[i]] = argc[i+2]
 		}
-		h.Do(fmt.Sprintf("ZADD z 1 other%d", calls)) // the table goes on growing
+		h.Do(fmt.Sprintf("ZADD z 1 other%d", calls)) // grow the table during the scan
 		if cursor = argc[2]; cursor == "0" {
 			break
 		}
@@ -215,7 +215,7 @@ func TestScanReturnsAllMembers(t *testing.T) {
 	h.Expect("ZSCAN z 0 COUNT 0", "-ERR syntax error")
 	h.Expect("ZSCAN z x", "-ERR invalid cursor")
 	if argc := strings.Fields(h.Do("ZSCAN z 0 COUNT 9223372036854775807")); argc[2] != "0" {
-		t.Errorf("one call for all ends at cursor %s", argc[2])
+		t.Errorf("scan with the maximum COUNT returned cursor %s, want 0", argc[2])
 	}
 }
 
@@ -232,22 +232,22 @@ func TestRandmember(t *testing.T) {
 				argc := strings.Fields(h.Do(fmt.Sprintf("ZRANDMEMBER z %d", count)))
 				got := argc[1:]
 				if len(got) != 2*count || argc[0] != "*"+strconv.Itoa(count) {
-					t.Fatalf("%d elements asked for: %q", count, argc)
+					t.Fatalf("count %d: got %q", count, argc)
 				}
 				slices.Sort(got)
 				if len(slices.Compact(slices.Clone(got[count:]))) != count {
-					t.Fatalf("%d elements asked for, some twice: %q", count, got)
+					t.Fatalf("count %d: got duplicates: %q", count, got)
 				}
 				for _, m := range got[count:] {
 					seen[m] = true
 				}
 			}
 			if count >= 3 && len(seen) != 20 {
-				t.Errorf("%d at a time meet %d of 20", count, len(seen))
+				t.Errorf("count %d: saw only %d of 20 members", count, len(seen))
 			}
 		}
 		if got := strings.Count(h.Do("ZRANDMEMBER z -50 WITHSCORES"), "$"); got != 100 {
-			t.Errorf("-50 elements with scores: %d values", got)
+			t.Errorf("count -50 with scores: got %d values, want 100", got)
 		}
 		h.Expect("ZRANDMEMBER z -9223372036854775807", "-ERR value is out of range")
 		h.Expect("ZRANDMEMBER z -9223372036854775808",
@@ -256,7 +256,7 @@ func TestRandmember(t *testing.T) {
 		h.Expect("ZRANDMEMBER z 1 WITHSCORE", "-ERR syntax error")
 		h.Proto = reply.RESP3
 		if got := h.Do("ZRANDMEMBER z 100 WITHSCORES"); !strings.HasPrefix(got, "*20 *2 $3 m19 ,19 *2 $3 m18 ,18") {
-			t.Errorf("all with scores: %s", got)
+			t.Errorf("whole set with scores: got %s", got)
 		}
 	})
 }
