@@ -8,7 +8,7 @@ import (
 )
 
 // abreastCalls are calls with programs. No list has one that uses a key that another one writes.
-var abreastCalls = [][]string{
+var interleavedCalls = [][]string{
 	{
 		"SINTER s1 s2", "SUNION s1 s2 s3", "SDIFF s1 s2", "SINTERCARD 2 s1 s3 LIMIT 1", "SINTER s1 s2", "SINTER s1 l", "ZUNION 2 z1 s1 WITHSCORES",
 		"ZINTER 2 z1 z2 WEIGHTS 1", "ZDIFF 2 z1 z2", "SUNION nosuch", "PFCOUNT h1 h2", "LCS a b", "ZINTERCARD 2 z1 z2",
@@ -20,7 +20,7 @@ var abreastCalls = [][]string{
 }
 
 // TestAbreast: calls whose programs run abreast have the replies, and leave what they leave, one after the other.
-func TestAbreast(t *testing.T) {
+func TestInterleavedMatchesSequential(t *testing.T) {
 	for _, proto := range []uint8{2, 3} {
 		a, b := newRig(t, 5), newRig(t, 5)
 		for _, r := range []*rig{a, b} {
@@ -28,7 +28,7 @@ func TestAbreast(t *testing.T) {
 				fields("SADD s1 1 2 3 x"), fields("SADD s2 2 3 y"), fields("SADD s3 x y z 2"), fields("SADD m1 x y"), fields("SADD m2 z"),
 				fields("ZADD z1 1 a 2 b 3 x"), fields("ZADD z2 5 b 7 x"), fields("PFADD h1 a b c"), fields("PFADD h2 c d")))
 		}
-		for k, lines := range abreastCalls {
+		for k, lines := range interleavedCalls {
 			g := b.sagas.NewBatcher()
 			of := &g.queues[programReads+batchKind(k)]
 			of.maxCalls = maxBatchCalls
@@ -39,7 +39,7 @@ func TestAbreast(t *testing.T) {
 				one.Out.Proto, other.Out.Proto = proto, proto
 				wanted, calls = append(wanted, a.submit(one)), append(calls, other)
 			}
-			if got := b.group(g, calls...); !slices.Equal(got, wanted) {
+			if got := b.runBatched(g, calls...); !slices.Equal(got, wanted) {
 				t.Errorf("replies %q\n    want %q", got, wanted)
 			}
 			if da, db := a.dump(), b.dump(); da != db {
@@ -50,9 +50,9 @@ func TestAbreast(t *testing.T) {
 }
 
 // TestInEachOthersWay: a call that uses a key which another one writes is in another group.
-func TestInEachOthersWay(t *testing.T) {
+func TestConflictingCallsUseSeparateBatches(t *testing.T) {
 	r := newRig(t, 5)
-	g, c := r.sagas.NewBatcher(), newCompany()
+	g, c := r.sagas.NewBatcher(), newBatchLoop()
 	g.queues[programWrites].maxCalls = maxBatchCalls
 	for i, line := range []string{"SINTERSTORE d s1 s2", "SUNIONSTORE e s1 s2", "COPY d f"} {
 		if g.Add(c, uint64(i), r.call(fields(line))); len(g.queues[programWrites].collecting.members) != i%2+1 {

@@ -23,14 +23,14 @@ import (
 
 // rig is a node under test with the part of a gateway that sagas need.
 type rig struct {
-	t      testing.TB
-	node   *Node
-	sagas  *Coordinators
-	runner *saga.Runner
-	db     int
-	now    int64
-	served chan string // replies to blocked clients
-	quiet  *sync.Mutex // held by whoever runs sagas in the background
+	t          testing.TB
+	node       *Node
+	sagas      *Coordinators
+	runner     *saga.Runner
+	db         int
+	now        int64
+	served     chan string // replies to blocked clients
+	background *sync.Mutex // held by whoever runs sagas in the background
 }
 
 type noEffects struct{}
@@ -40,9 +40,9 @@ func (noEffects) Notify(int, engine.Class, string, []byte) {}
 const startTime = 1_700_000_000_000
 
 // patience is how long a test waits for what must come.
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
-var selectRow = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
+var selectSpec = command.Spec{Name: "select", Group: command.GroupConnection, Arity: 2, Route: command.RouteLocal}
 
 func newRig(t testing.TB, shards int, programs ...saga.Command) *rig {
 	t.Helper()
@@ -53,7 +53,7 @@ func newRig(t testing.TB, shards int, programs ...saga.Command) *rig {
 func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...saga.Command) *rig {
 	t.Helper()
 	node, err := Start(Options{
-		Log: log, Shards: shards, Seed: 1, Locals: []*command.Spec{&selectRow}, Programs: programs,
+		Log: log, Shards: shards, Seed: 1, Locals: []*command.Spec{&selectSpec}, Programs: programs,
 		Effects: noEffects{}, Config: engine.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -63,7 +63,7 @@ func newLoggingRig(t testing.TB, shards int, log *changelog.Log, programs ...sag
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime, served: make(chan string, 64), quiet: &sync.Mutex{}}
+	r := &rig{t: t, node: node, sagas: sagas, runner: node.Env.NewRunner(), now: startTime, served: make(chan string, 64), background: &sync.Mutex{}}
 	t.Cleanup(func() {
 		node.Stop()
 		for _, h := range node.Env.Shards {
@@ -85,18 +85,18 @@ func (r *rig) RunLocal(_ *command.Info, args [][]byte, db *int, out *reply.Write
 }
 
 // call makes a call of words, which EXEC with the commands in queue may be.
-func (r *rig) call(words []string, queue ...[]string) *saga.Call {
+func (r *rig) call(argv []string, queue ...[]string) *saga.Call {
 	r.t.Helper()
-	call := &saga.Call{Args: toArgs(words), DB: r.db, Now: r.now, Out: &reply.Writer{}, Local: r}
+	call := &saga.Call{Args: toArgs(argv), DB: r.db, Now: r.now, Out: &reply.Writer{}, Local: r}
 	call.Post = func(f func()) { go f() }
-	if words[0] == "EXEC" {
+	if argv[0] == "EXEC" {
 		call.Cmd = r.node.Env.Find(saga.ExecName)
 		for _, q := range queue {
 			call.Queue = append(call.Queue, saga.Queued{Cmd: r.resolve(q), Args: toArgs(q)})
 		}
 		return call
 	}
-	call.Cmd = r.resolve(words)
+	call.Cmd = r.resolve(argv)
 	if call.Cmd.Flags&command.Blocking != 0 {
 		call.Block = func(b *saga.Blocked) { r.block(call, b) }
 	}
@@ -119,18 +119,18 @@ func (r *rig) block(call *saga.Call, b *saga.Blocked) {
 	}
 }
 
-func (r *rig) resolve(words []string) *command.Info {
+func (r *rig) resolve(argv []string) *command.Info {
 	r.t.Helper()
-	info, refusal := r.node.Table.Resolve(toArgs(words))
+	info, refusal := r.node.Table.Resolve(toArgs(argv))
 	if refusal != "" {
-		r.t.Fatalf("%q: %s", words, refusal)
+		r.t.Fatalf("%q: %s", argv, refusal)
 	}
 	return info
 }
 
-func toArgs(words []string) [][]byte {
-	args := make([][]byte, len(words))
-	for i, w := range words {
+func toArgs(argv []string) [][]byte {
+	args := make([][]byte, len(argv))
+	for i, w := range argv {
 		args[i] = []byte(w)
 	}
 	return args
@@ -152,7 +152,7 @@ func (r *rig) submit(call *saga.Call) string {
 	r.sagas.Submit(nil, call, func() { close(done) })
 	select {
 	case <-done:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		r.t.Errorf("%q: no reply", call.Args)
 		panic("no reply")
 	}
@@ -160,9 +160,9 @@ func (r *rig) submit(call *saga.Call) string {
 }
 
 // single runs a command on one key as a message.
-func (r *rig) single(words ...string) string {
+func (r *rig) single(argv ...string) string {
 	r.t.Helper()
-	info, args := r.resolve(words), toArgs(words)
+	info, args := r.resolve(argv), toArgs(argv)
 	out := &reply.Writer{}
 	done := make(chan struct{})
 	in := slot.Of(args[info.KeyPos])
@@ -184,10 +184,10 @@ func (r *rig) on(shardIndex int, f func(e *engine.Engine)) {
 // the saga has ended, and may begin a blocked client's saga there: so one look that finds nothing is not enough.
 func (r *rig) settle() {
 	r.t.Helper()
-	r.quiet.Lock()
-	defer r.quiet.Unlock()
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond / 4) {
-		left := r.remains() + r.remains()
+	r.background.Lock()
+	defer r.background.Unlock()
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(time.Millisecond / 4) {
+		left := r.leftovers() + r.leftovers()
 		if left == "" {
 			return
 		}
@@ -198,7 +198,7 @@ func (r *rig) settle() {
 }
 
 // remains describes what the shards and the coordinators hold of sagas. It returns "" if they hold nothing.
-func (r *rig) remains() (left string) {
+func (r *rig) leftovers() (left string) {
 	for i := range r.node.Env.Shards {
 		r.on(i, func(e *engine.Engine) {
 			if e.SagaCount() != 0 || e.AnyLocked() {
@@ -212,7 +212,7 @@ func (r *rig) remains() (left string) {
 	return left
 }
 
-func TestMultiSetByMessages(t *testing.T) {
+func TestCoordinatedMultiSet(t *testing.T) {
 	r := newRig(t, 4)
 	set, get := []string{"MSET"}, []string{"MGET"}
 	var want bytes.Buffer
@@ -270,10 +270,10 @@ func TestTransfersKeepTheSum(t *testing.T) {
 }
 
 func (r *rig) checkSum(mget string, want int) {
-	words := strings.Fields(mget)
+	parts := strings.Fields(mget)
 	sum := 0
-	for i := 2; i < len(words); i += 2 {
-		n, _ := strconv.Atoi(words[i])
+	for i := 2; i < len(parts); i += 2 {
+		n, _ := strconv.Atoi(parts[i])
 		sum += n
 	}
 	if sum != want {
@@ -283,9 +283,9 @@ func (r *rig) checkSum(mget string, want int) {
 
 // A program that panics leaves no lock, no half and no waiting client.
 func TestCrashedCoordinator(t *testing.T) {
-	row := command.Spec{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
+	spec := command.Spec{Name: "halfway", Group: command.GroupGeneric, Arity: 3, Flags: command.Write,
 		Keys: []command.KeySpec{{Access: command.RW, Begin: command.Begin{Index: 1}, Find: command.Find{Last: 1, Step: 1}}}, Route: command.RouteSaga}
-	r := newRig(t, 4, saga.Command{Spec: &row, Run: func(t *saga.Tx) {
+	r := newRig(t, 4, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.DoOne(t.Find("set"), nil, t.Args[1], []byte("half"))
 		t.DoOne(t.Find("set"), nil, t.Args[2], []byte("half"))
 		panic("halfway")

@@ -25,7 +25,7 @@ import (
 // must agree.
 
 // TestWaysAgree runs every line inline on one node and by messages on another.
-func TestWaysAgree(t *testing.T) {
+func TestModesAgree(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	agree(t, a, b, func(c *saga.Call) string {
 		for !a.runner.Inline(c) { // a shard is just done with a message
@@ -37,7 +37,7 @@ func TestWaysAgree(t *testing.T) {
 
 // TestWaysAgreeWhenBusy runs the lines by whatever way is free, while others
 // own the mailboxes and lock the keys for reads.
-func TestWaysAgreeWhenBusy(t *testing.T) {
+func TestModesAgreeWhenBusy(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	other := *b // a connection of its own
@@ -52,9 +52,9 @@ func TestWaysAgreeWhenBusy(t *testing.T) {
 			case <-stop:
 				return
 			default:
-				b.quiet.Lock()
+				b.background.Lock()
 				other.submit(other.call(keys))
-				b.quiet.Unlock()
+				b.background.Unlock()
 			}
 		}
 	}()
@@ -79,12 +79,12 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 	covered := map[string]bool{}
 	sa, sb := &player{rig: a, run: runA}, &player{rig: b, run: runB}
 	for number, line := range strings.Split(string(text), "\n") {
-		words := split(t, line)
-		if len(words) == 0 {
+		argv := split(t, line)
+		if len(argv) == 0 {
 			continue
 		}
-		covered[strings.ToLower(words[0])] = true
-		ra, rb := sa.line(words), sb.line(words)
+		covered[strings.ToLower(argv[0])] = true
+		ra, rb := sa.line(argv), sb.line(argv)
 		if ra != rb {
 			t.Errorf("line %d: %s\n one way  %s\n other way %s", number+1, line, ra, rb)
 		}
@@ -99,13 +99,13 @@ func agree(t *testing.T, a, b *rig, runA, runB func(*saga.Call) string) {
 	}
 }
 
-func isTop(r *rig, row *command.Spec) bool {
-	info := r.node.Table.Lookup([]byte(row.Name))
-	return info != nil && info.Spec == row
+func isTop(r *rig, spec *command.Spec) bool {
+	info := r.node.Table.Lookup([]byte(spec.Name))
+	return info != nil && info.Spec == spec
 }
 
 // split takes a line apart; # begins a comment line.
-func split(t *testing.T, line string) (words []string) {
+func split(t *testing.T, line string) (argv []string) {
 	t.Helper()
 	line = strings.TrimSpace(line)
 	if strings.HasPrefix(line, "#") {
@@ -118,13 +118,13 @@ func split(t *testing.T, line string) (words []string) {
 				t.Fatalf("%s: %v", line, err)
 			}
 			word, _ := strconv.Unquote(quoted)
-			words, line = append(words, word), strings.TrimSpace(line[len(quoted):])
+			argv, line = append(argv, word), strings.TrimSpace(line[len(quoted):])
 			continue
 		}
 		word, rest, _ := strings.Cut(line, " ")
-		words, line = append(words, word), strings.TrimSpace(rest)
+		argv, line = append(argv, word), strings.TrimSpace(rest)
 	}
-	return words
+	return argv
 }
 
 // player is a connection that runs lines.
@@ -136,34 +136,34 @@ type player struct {
 	watches []saga.Watch
 }
 
-func (s *player) line(words []string) string {
+func (s *player) line(argv []string) string {
 	s.t.Helper()
-	switch words[0] {
+	switch argv[0] {
 	case "MULTI":
 		s.multi, s.queue = true, nil
 		return ""
 	case "WATCH":
-		s.watch(words)
+		s.watch(argv)
 		return ""
 	case "EXEC":
 		s.multi = false
-		call := s.call(words, s.queue...)
+		call := s.call(argv, s.queue...)
 		call.Watches = s.watches
 		out := s.run(call)
 		s.unwatch()
 		return s.after(out)
 	case "SELECT":
-		s.db, _ = strconv.Atoi(words[1])
+		s.db, _ = strconv.Atoi(argv[1])
 		return ""
 	}
 	if s.multi {
-		s.queue = append(s.queue, words)
+		s.queue = append(s.queue, argv)
 		return ""
 	}
-	if s.resolve(words).Route == command.RouteSingle {
-		return s.after(s.single(words...))
+	if s.resolve(argv).Route == command.RouteSingle {
+		return s.after(s.single(argv...))
 	}
-	return s.after(s.run(s.call(words)))
+	return s.after(s.run(s.call(argv)))
 }
 
 // after adds what blocked clients were answered because of a line.
@@ -179,12 +179,12 @@ func (s *player) after(out string) string {
 	}
 }
 
-func (s *player) watch(words []string) {
+func (s *player) watch(argv []string) {
 	out := &reply.Writer{}
-	call := &saga.Call{Cmd: s.node.Env.Find(saga.WatchName), Args: toArgs(words), DB: s.db, Now: s.now, Out: out}
+	call := &saga.Call{Cmd: s.node.Env.Find(saga.WatchName), Args: toArgs(argv), DB: s.db, Now: s.now, Out: out}
 	s.run(call)
 	_, rest := reply.Parse(out.Buf)
-	for _, key := range words[1:] {
+	for _, key := range argv[1:] {
 		var v reply.Value
 		v, rest = reply.Parse(rest)
 		s.watches = append(s.watches, saga.Watch{DB: s.db, Key: []byte(key), Version: v.Int})
@@ -238,10 +238,10 @@ func (r *rig) describe(e *engine.Engine, db int, key string) string {
 	e.KS.Key(&k, db, []byte(key))
 	at := e.KS.Peek(&k)
 	kind, expiry := e.KS.Kind(at), e.KS.Expiry(at)
-	words := slices.Clone(readers[kind])
-	words[1] = key
-	args, out := toArgs(words), &reply.Writer{}
-	e.Step(&engine.Request{Cmd: r.resolve(words), DB: db, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: r.now}, nil)
+	argv := slices.Clone(readers[kind])
+	argv[1] = key
+	args, out := toArgs(argv), &reply.Writer{}
+	e.Step(&engine.Request{Cmd: r.resolve(argv), DB: db, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: r.now}, nil)
 	value := flat(out.Buf)
 	if kind == keyspace.Set || kind == keyspace.Hash {
 		parts := strings.Fields(value)

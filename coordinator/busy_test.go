@@ -20,15 +20,15 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 		running.Tick(now, threshold)
 		return running.Busy()
 	}
-	call := r.call([]string{"EVAL", "local value = redis.call('GET', ARGV[1]) while true do end", "0", r.nameAt(there)})
+	call := r.call([]string{"EVAL", "local value = redis.call('GET', ARGV[1]) while true do end", "0", r.nameAt(remoteShard)})
 	call.Now = now
 	replied := make(chan string, 1)
 	r.sagas.Submit(nil, call, func() { replied <- flat(call.Out.Buf) })
-	var orders []*engine.SagaRequest
-	r.ticking()
-	r.until("a repeated request for the key", func() bool {
-		orders = append(orders, peers.sent()...)
-		return len(orders) > 1
+	var requests []*engine.SagaRequest
+	r.startTicking()
+	r.waitFor("a repeated request for the key", func() bool {
+		requests = append(requests, peers.sent()...)
+		return len(requests) > 1
 	})
 	for range 10 * threshold / tickMillis {
 		if tick() {
@@ -37,14 +37,14 @@ func TestWaitingScriptIsNotBusy(t *testing.T) {
 		}
 	}
 
-	o := orders[0]
+	o := requests[0]
 	r.sagas.HandleResponse(&engine.SagaResponse{
 		Kind: engine.ResponseRan, Saga: o.Saga, Attempt: o.Attempt, Round: o.Round, From: 2,
 		Out: []byte("$-1\r\n"), Ends: []int{5},
 	})
-	r.until("a busy node", tick)
+	r.waitFor("a busy node", tick)
 	running.KillSlow(saga.EvalScript)
-	r.until("the reply", func() bool { return len(replied) > 0 })
+	r.waitFor("the reply", func() bool { return len(replied) > 0 })
 	if got := <-replied; !strings.Contains(got, "killed") {
 		t.Errorf("the script is answered %q", got)
 	}

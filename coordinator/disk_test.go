@@ -22,7 +22,7 @@ func onDisk(r *rig) *keyspace.Keyspace {
 }
 
 // A node that comes back opens a shard with what its disk has, if that is the shard's data.
-func TestKept(t *testing.T) {
+func TestOpenRecoveredShard(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		kept topology.StoredShard
@@ -37,7 +37,7 @@ func TestKept(t *testing.T) {
 		{"moved away", topology.StoredShard{Epoch: 4}, topology.Assignment{Primary: 2, Epoch: 5, SinceEpoch: 5}, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := &following{rig: newRig(t, 1)}
+			r := &topologyRig{rig: newRig(t, 1)}
 			kept := []RecoveredShard{{StoredShard: c.kept, Data: onDisk(r.rig)}}
 			r.node.o.RecoverShard = func(int) (k RecoveredShard) {
 				if len(kept) > 0 {
@@ -50,24 +50,24 @@ func TestKept(t *testing.T) {
 				Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
 			}
 			r.next(func(d *topology.Topology) { d.Assignments = []topology.Assignment{c.now} })
-			r.is(c.keys >= 0, 5, c.keys)
-			r.to(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // it was lost elsewhere
-			r.is(true, 7, 0)
+			r.expect(c.keys >= 0, 5, c.keys)
+			r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 7}) // it was lost elsewhere
+			r.expect(true, 7, 0)
 		})
 	}
 }
 
 // A shard that goes on with data which is not on the disk after all stays closed.
-func TestKeptIsMissing(t *testing.T) {
-	r := newFollowing(t, theirs)
+func TestShardStaysClosedWithoutRecoveredData(t *testing.T) {
+	r := newTopologyRig(t, remoteAssignment)
 	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } }) // the shard reads it
-	r.to(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
-	r.is(false, 0, 0)
+	r.assign(topology.Assignment{Primary: 1, Epoch: 7, SinceEpoch: 6})
+	r.expect(false, 0, 0)
 }
 
 // A node that was given up keeps what it has.
-func TestKeptByWhoWasGivenUp(t *testing.T) {
-	r := newFollowing(t, ours)
+func TestRemovedNodeKeepsData(t *testing.T) {
+	r := newTopologyRig(t, localAssignment)
 	r.on(0, func(*engine.Engine) { r.node.o.RecoverShard = func(int) RecoveredShard { return RecoveredShard{} } }) // the shard reads it
 	r.put()
 	r.next(func(d *topology.Topology) {
@@ -78,7 +78,7 @@ func TestKeptByWhoWasGivenUp(t *testing.T) {
 			t.Error("the data of a node that was given up is gone")
 		}
 	})
-	if owner := r.node.Env.Shards[0].RemotePrimary(); owner != 2 {
-		t.Errorf("commands go to %d", owner)
+	if primary := r.node.Env.Shards[0].RemotePrimary(); primary != 2 {
+		t.Errorf("commands go to %d", primary)
 	}
 }

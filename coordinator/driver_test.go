@@ -38,7 +38,7 @@ func (r *rig) drive(l *loop, call *saga.Call) string {
 // drain lets a loop run until no saga lives: its shards may not have been at rest.
 func (r *rig) drain(posted chan func()) {
 	r.t.Helper()
-	for deadline := time.Now().Add(patience); r.sagas.Live() > 0; {
+	for deadline := time.Now().Add(waitTimeout); r.sagas.Live() > 0; {
 		select {
 		case f := <-posted:
 			f()
@@ -51,7 +51,7 @@ func (r *rig) drain(posted chan func()) {
 }
 
 // TestDriven: a saga that a loop drives leaves what one leaves that an actor runs.
-func TestDriven(t *testing.T) {
+func TestDrivenMatchesActor(t *testing.T) {
 	a, b := newRig(t, 5), newRig(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
 	agree(t, a, b, a.submit, func(c *saga.Call) string {
@@ -64,13 +64,13 @@ func TestDriven(t *testing.T) {
 
 // BenchmarkDriven is MSET of ten keys on sixteen shards, driven by a loop.
 func BenchmarkDriven(b *testing.B) {
-	for _, words := range []string{"MSET", "MGET"} {
-		b.Run(words, func(b *testing.B) {
+	for _, name := range []string{"MSET", "MGET"} {
+		b.Run(name, func(b *testing.B) {
 			r := newRig(b, 16)
-			set := []string{words}
+			set := []string{name}
 			for i := range 10 {
 				set = append(set, fmt.Sprint("key", i))
-				if words == "MSET" {
+				if name == "MSET" {
 					set = append(set, "value")
 				}
 			}
@@ -87,7 +87,7 @@ func BenchmarkDriven(b *testing.B) {
 
 // TestDrivenScriptThatTakesLong: a script that would keep the loop is undone and runs
 // elsewhere, once.
-func TestDrivenScriptThatTakesLong(t *testing.T) {
+func TestLongScriptLeavesEventLoop(t *testing.T) {
 	r := newRig(t, 5)
 	l := &loop{posted: make(chan func(), 1024)}
 	const body = "redis.call('INCR', KEYS[1]); for i = 1, 400000 do end; return redis.call('INCR', KEYS[2])"

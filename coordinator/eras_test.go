@@ -9,7 +9,7 @@ import (
 )
 
 // thirdIs makes the third member of a peer rig up or down.
-func thirdIs(r *rig, state topology.State) {
+func setThirdState(r *rig, state topology.State) {
 	r.change(func(d *topology.Topology) { d.Members[2].State = state })
 }
 
@@ -17,9 +17,9 @@ func thirdIs(r *rig, state topology.State) {
 func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, done chan struct{}) {
 	for range 20 {
 		r, p := newPeerRig(t)
-		thirdIs(r, topology.Up)
+		setThirdState(r, topology.Up)
 		done := make(chan struct{})
-		r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
+		r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(localShard), "1", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() { close(done) })
 		for runs = nil; len(runs) < 2; {
 			runs = append(runs, p.sent()...)
 		}
@@ -33,7 +33,7 @@ func preparing(t *testing.T) (r *rig, p *fakePeers, runs []*engine.SagaRequest, 
 
 // Nodes that cannot be reached, though they are not down, hold up the end of a saga, but not the
 // eras: else all participants of this node's sagas would be remembered until they are back.
-func TestErasGoOnWithoutReach(t *testing.T) {
+func TestErasAdvanceWithUnreachableNodes(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		prepared bool
@@ -42,13 +42,13 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r, p, runs, done := preparing(t)
 			p.mu.Lock()
-			p.cut, p.suspected = true, !c.knows
+			p.partitioned, p.suspected = true, !c.knows
 			p.mu.Unlock()
 			if c.prepared {
 				vote(r, runs)
 				select {
 				case <-done:
-				case <-time.After(patience):
+				case <-time.After(waitTimeout):
 					t.Fatal("there is no reply")
 				}
 			}
@@ -59,7 +59,7 @@ func TestErasGoOnWithoutReach(t *testing.T) {
 				p.mu.Unlock()
 			}
 			now, first := time.Now().UnixMilli(), r.node.Env.Eras.Current()
-			for end := time.Now().Add(patience); r.node.Env.Eras.Current() < first+10; now += tickMillis {
+			for end := time.Now().Add(waitTimeout); r.node.Env.Eras.Current() < first+10; now += tickMillis {
 				if r.sagas.Tick(now); time.Now().After(end) {
 					t.Fatalf("the era is still %d", r.node.Env.Eras.Current())
 				}
@@ -87,16 +87,16 @@ func vote(r *rig, runs []*engine.SagaRequest) {
 
 // One participant is down that was to commit. The order to keep the outcome may be lost on the way to the other one, which has answered
 // the order before it. Eras must not go on then, as it would forget what the first will ask for.
-func TestErasWaitUntilKept(t *testing.T) {
+func TestErasWaitUntilOutcomeRetained(t *testing.T) {
 	r, p, runs, done := preparing(t)
-	thirdIs(r, topology.Down)
+	setThirdState(r, topology.Down)
 	vote(r, runs)
 	<-done
 	committed := engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2}
 	r.sagas.HandleResponse(&committed)
 	first, keeps := r.node.Env.Eras.Current(), 0
-	r.ticking()
-	r.until("the order to keep it, again and again", func() bool {
+	r.startTicking()
+	r.waitFor("the order to keep it, again and again", func() bool {
 		for _, o := range p.sent() {
 			if o.RetainOutcome {
 				keeps++
@@ -109,32 +109,32 @@ func TestErasWaitUntilKept(t *testing.T) {
 	}
 	committed.OutcomeRetained = true
 	r.sagas.HandleResponse(&committed)
-	r.until("later eras", func() bool { return r.node.Env.Eras.Current() > first+5 })
+	r.waitFor("later eras", func() bool { return r.node.Env.Eras.Current() > first+5 })
 }
 
 // A coordinator without a participant of its own has given up on two that were asked to prepare. One has committed with the other's yes,
 // and must not be told to forget that: the other may not know it yet.
-func TestOutcomeInDoubtIsKept(t *testing.T) {
+func TestInDoubtOutcomeIsRetained(t *testing.T) {
 	r, p := newPeerRig(t)
-	thirdIs(r, topology.Up)
+	setThirdState(r, topology.Up)
 	done := make(chan struct{})
-	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() { close(done) })
+	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() { close(done) })
 	var runs []*engine.SagaRequest
-	r.until("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
-	p.cutFor(connectTimeoutMillis)
-	r.ticking()
+	r.waitFor("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
+	p.setUnreachable(connectTimeoutMillis)
+	r.startTicking()
 	<-done
-	r.until("the end of the saga", func() bool { return r.sagas.Live() == 0 })
-	p.cutFor(0)
+	r.waitFor("the end of the saga", func() bool { return r.sagas.Live() == 0 })
+	p.setUnreachable(0)
 	p.sent()
 	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseCommitted, Saga: runs[0].Saga, Attempt: runs[0].Attempt, From: 2, OutcomeRetained: true})
-	if told := p.sent(); len(told) != 1 || told[0].Kind != engine.RequestResolve {
-		t.Errorf("it is told %+v", told[0])
+	if received := p.sent(); len(received) != 1 || received[0].Kind != engine.RequestResolve {
+		t.Errorf("it is told %+v", received[0])
 	}
 }
 
 // Sagas in doubt that the node has no room to remember do not count as ended.
-func TestManyInDoubt(t *testing.T) {
+func TestInDoubtListOverflow(t *testing.T) {
 	r, _ := newPeerRig(t)
 	for i := range maxInDoubt + 10 {
 		r.sagas.dropFailed(&instance{n: r.sagas, id: sagaOf(1, 1+(i^5))})

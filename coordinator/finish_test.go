@@ -9,9 +9,9 @@ import (
 )
 
 // A program does not look at the replies to its final steps, so a failure among them must undo the whole call.
-func TestFailedFinalStepUndoesTheCall(t *testing.T) {
-	row := command.Spec{Name: "pushboth", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
-	r := newRig(t, 2, saga.Command{Spec: &row, Run: func(t *saga.Tx) {
+func TestFailedFinalStepRollsBack(t *testing.T) {
+	spec := command.Spec{Name: "pushboth", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
+	r := newRig(t, 2, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		t.DoAtPrepare([]saga.Step{
 			{Cmd: t.Find("rpush"), Args: toArgs([]string{"RPUSH", "list", "x"}), Key: 1},
 			{Cmd: t.Find("rpush"), Args: toArgs([]string{"RPUSH", "string", "x"}), Key: 1},

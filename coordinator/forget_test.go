@@ -11,27 +11,27 @@ import (
 )
 
 // byHand is the port of a coordinator that a test drives, whose participants are all on other nodes: 2, 3 and 4.
-type byHand struct {
+type manualPort struct {
 	*saga.Coordinator
 	r    *rig
 	last engine.SagaRequest
 }
 
-func (h *byHand) SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
+func (h *manualPort) SendRequest(to topology.MemberNumber, p topology.IncarnationID, o *engine.SagaRequest) *engine.SagaResponse {
 	h.last = *o
 	return h.r.sagas.sendRequest(nil, to, p, o)
 }
-func (*byHand) Post(func())                   {}
-func (*byHand) Blocked(*saga.Blocked)         {}
-func (*byHand) Reply(*reply.Writer, []func()) {}
+func (*manualPort) Post(func())                   {}
+func (*manualPort) Blocked(*saga.Blocked)         {}
+func (*manualPort) Reply(*reply.Writer, []func()) {}
 
-func (h *byHand) says(from topology.IncarnationID, a engine.SagaResponse) {
+func (h *manualPort) respond(from topology.IncarnationID, a engine.SagaResponse) {
 	a.Saga, a.Attempt, a.From = h.last.Saga, h.last.Attempt, from
 	h.HandleResponse(&a)
 }
 
 // ticks lets time pass, and returns how many eras have.
-func (h *byHand) ticks() uint32 {
+func (h *manualPort) ticks() uint32 {
 	eras := &h.r.node.Env.Eras
 	first := eras.Current()
 	for range 10 {
@@ -50,69 +50,69 @@ func (r *rig) change(f func(*topology.Topology)) {
 }
 
 // preparedThree returns a saga that has asked three other nodes to prepare.
-func preparedThree(t *testing.T) (*byHand, *fakePeers) {
+func preparedThree(t *testing.T) (*manualPort, *fakePeers) {
 	r, p := newPeerRig(t)
 	r.change(func(d *topology.Topology) {
 		d.Members[2].State, d.LastIncarnationID = topology.Up, 4
 		d.Members = append(d.Members, topology.Member{Number: 4, IncarnationID: 4})
-		d.Assignments[nowhere] = topology.Assignment{Primary: 4, Epoch: 1}
+		d.Assignments[unassignedShard] = topology.Assignment{Primary: 4, Epoch: 1}
 	})
-	h := &byHand{r: r}
-	h.Coordinator = r.node.Env.NewCoordinator(sagaOf(1, 1), r.call([]string{"MSET", r.nameAt(there), "1", r.nameAt(down), "2", r.nameAt(nowhere), "3"}), h, nil)
+	h := &manualPort{r: r}
+	h.Coordinator = r.node.Env.NewCoordinator(sagaOf(1, 1), r.call([]string{"MSET", r.nameAt(remoteShard), "1", r.nameAt(downShard), "2", r.nameAt(unassignedShard), "3"}), h, nil)
 	h.Start()
 	return h, p
 }
 
-func (h *byHand) allVote() {
+func (h *manualPort) allVote() {
 	for from := range topology.IncarnationID(3) {
-		h.says(from+2, engine.SagaResponse{Kind: engine.ResponseRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true})
+		h.respond(from+2, engine.SagaResponse{Kind: engine.ResponseRan, Round: 1, Out: []byte("+OK\r\n"), Ends: []int{5}, Wrote: true})
 	}
 }
 
 // Two go down together. The third has committed long before, and the order to keep that is lost on the way to it.
-func TestErasWaitForTheLastOfThree(t *testing.T) {
+func TestErasWaitForLastParticipant(t *testing.T) {
 	h, _ := preparedThree(t)
 	h.allVote()
-	h.says(3, engine.SagaResponse{Kind: engine.ResponseCommitted})
-	h.says(4, engine.SagaResponse{Kind: engine.ResponseCommitted})
+	h.respond(3, engine.SagaResponse{Kind: engine.ResponseCommitted})
+	h.respond(4, engine.SagaResponse{Kind: engine.ResponseCommitted})
 	h.r.change(func(d *topology.Topology) { d.Members[1].State, d.Members[2].State = topology.Down, topology.Down })
 	if eras := h.ticks(); eras > 1 {
 		t.Fatalf("%d eras have passed: 4 forgets what 2 will ask for", eras)
 	}
-	h.says(4, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
+	h.respond(4, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
 	if h.ticks() < 5 {
 		t.Error("eras do not go on")
 	}
 }
 
 // A participant's next process has committed, and is out of reach when it is to keep that. It must not hear of later eras before.
-func TestDebtIsToTheHeir(t *testing.T) {
+func TestEraHoldAppliesToSuccessor(t *testing.T) {
 	h, p := preparedThree(t)
 	h.r.change(func(d *topology.Topology) {
 		d.Members[1].IncarnationID, d.LastIncarnationID, d.PreviousIncarnations = 5, 5, []topology.PreviousIncarnation{{IncarnationID: 2, Member: 2}}
 	})
 	h.allVote()
-	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted})
-	p.cutFor(connectTimeoutMillis)
+	h.respond(5, engine.SagaResponse{Kind: engine.ResponseCommitted})
+	p.setUnreachable(connectTimeoutMillis)
 	if h.ticks() < 5 {
 		t.Fatal("eras do not go on")
 	}
-	p.cutFor(0)
+	p.setUnreachable(0)
 	p.sent()
 	h.r.sagas.sendRequest(nil, 2, 5, &engine.SagaRequest{Kind: engine.RequestRun, Saga: sagaOf(1, 2), Attempt: 9, Round: 1, Era: h.r.node.Env.Eras.Current()})
 	if len(p.sent()) > 0 {
 		t.Error("it gets an order that makes it forget what 3 will ask for")
 	}
-	h.says(5, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
+	h.respond(5, engine.SagaResponse{Kind: engine.ResponseCommitted, OutcomeRetained: true})
 	if eras := &h.r.node.Env.Eras; eras.MustWithhold(5, eras.Current()) || eras.MustWithhold(2, eras.Current()) {
 		t.Error("the debt is not paid")
 	}
 }
 
 // panicky cannot send an order to commit to node 3.
-type panicky struct{ *fakePeers }
+type panickingPeers struct{ *fakePeers }
 
-func (p panicky) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
+func (p panickingPeers) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
 	if to == 3 && o.Kind == engine.RequestCommit {
 		panic("a defect")
 	}
@@ -120,21 +120,21 @@ func (p panicky) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bo
 }
 
 // A coordinator is given up that has told one to commit and not the other, which will ask the first.
-func TestGivenUpWhileCommitting(t *testing.T) {
+func TestAbandonedWhileCommitting(t *testing.T) {
 	r, p := newPeerRig(t)
-	thirdIs(r, topology.Up)
-	r.sagas.SetPeers(panicky{p})
-	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(there), "2", r.nameAt(down), "3"}), func() {})
+	setThirdState(r, topology.Up)
+	r.sagas.SetPeers(panickingPeers{p})
+	r.sagas.Submit(nil, r.call([]string{"MSET", r.nameAt(remoteShard), "2", r.nameAt(downShard), "3"}), func() {})
 	var runs []*engine.SagaRequest
-	r.until("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
+	r.waitFor("the orders to prepare", func() bool { runs = append(runs, p.sent()...); return len(runs) == 2 })
 	vote(r, runs)
-	r.until("the order to keep the outcome", func() bool {
+	r.waitFor("the order to keep the outcome", func() bool {
 		return slices.ContainsFunc(p.sent(), func(o *engine.SagaRequest) bool { return o.RetainOutcome })
 	})
 }
 
 // A member that is down may be alive even if it has neither a disk nor a replica, and may ask for an outcome later.
-func TestOutcomesAreKeptForAMemberThatIsDown(t *testing.T) {
+func TestOutcomesAreRetainedWhileMemberIsDown(t *testing.T) {
 	r, _ := newPeerRig(t)
 	if !(participantHost{r.sagas, 0}).AnyMemberMissing() {
 		t.Error("outcomes may be forgotten while a member is down")

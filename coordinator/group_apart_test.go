@@ -11,7 +11,7 @@ import (
 
 // newGroupRig is a peerRig of which all nodes are up, and a loop with a group of two
 // calls under way that need a shard of node 2.
-func newGroupRig(t *testing.T) (*rig, *fakePeers, *loop) {
+func newBatchRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	t.Helper()
 	r, p := newPeerRig(t)
 	d := *r.node.Env.Topology.Load()
@@ -22,45 +22,45 @@ func newGroupRig(t *testing.T) (*rig, *fakePeers, *loop) {
 	g := r.sagas.NewBatcher()
 	g.queues[planReads].maxCalls = 2
 	for ticket := range uint64(2) {
-		if !g.Add(l, ticket, r.call([]string{"MGET", r.nameAt(here), r.nameAt(there)})) {
+		if !g.Add(l, ticket, r.call([]string{"MGET", r.nameAt(localShard), r.nameAt(remoteShard)})) {
 			t.Fatal("the call is to be by itself")
 		}
 	}
 	g.StartReady(r.now)
-	if said := p.take(); !slices.Equal(said, []string{"order 0 to node 2"}) {
-		t.Fatalf("said %q", said)
+	if messages := p.drain(); !slices.Equal(messages, []string{"order 0 to node 2"}) {
+		t.Fatalf("said %q", messages)
 	}
 	return r, p, l
 }
 
 // turn runs what was posted to the loop.
-func (l *loop) turn() {
+func (l *loop) runPosted() {
 	for len(l.posted) > 0 {
 		(<-l.posted)()
 	}
 }
 
 // A group that fails for another's sake is carried out call by call.
-func TestGroupFailsApart(t *testing.T) {
-	r, p, l := newGroupRig(t)
-	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseFailed, Saga: p.orders[0].Saga, From: 2, Attempt: p.orders[0].Attempt, Round: 1})
-	l.turn()
-	orders := slices.DeleteFunc(p.orders[1:], func(o *engine.SagaRequest) bool { return o.Kind != engine.RequestRun })
-	if l.done || len(orders) != 2 || len(orders[0].Work[0].Steps) != 1 || len(orders[1].Work[0].Steps) != 1 {
-		t.Errorf("replied %q, sent %v", l.out, orders)
+func TestFailedBatchIsRetriedIndividually(t *testing.T) {
+	r, p, l := newBatchRig(t)
+	r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseFailed, Saga: p.requests[0].Saga, From: 2, Attempt: p.requests[0].Attempt, Round: 1})
+	l.runPosted()
+	requests := slices.DeleteFunc(p.requests[1:], func(o *engine.SagaRequest) bool { return o.Kind != engine.RequestRun })
+	if l.done || len(requests) != 2 || len(requests[0].Work[0].Steps) != 1 || len(requests[1].Work[0].Steps) != 1 {
+		t.Errorf("replied %q, sent %v", l.out, requests)
 	}
 }
 
 // One that fails as its node may not serve any more is not begun anew.
-func TestFencedGroupEnds(t *testing.T) {
-	r, p, l := newGroupRig(t)
+func TestFencedBatchIsNotRetried(t *testing.T) {
+	r, p, l := newBatchRig(t)
 	r.sagas.Fence()
-	l.turn()
+	l.runPosted()
 	if !l.done || !saga.HadNoEffect(l.out) {
 		t.Errorf("replied %q", l.out)
 	}
-	if said := p.take(); !slices.Equal(said, []string{"order 2 to node 2"}) {
-		t.Errorf("said %q", said)
+	if messages := p.drain(); !slices.Equal(messages, []string{"order 2 to node 2"}) {
+		t.Errorf("said %q", messages)
 	}
 }
 
@@ -69,18 +69,18 @@ func TestBatchingWithDeadMember(t *testing.T) {
 	r, _ := newPeerRig(t)
 	l, g := &loop{posted: make(chan func(), 1024)}, r.sagas.NewBatcher()
 	batched := func(shard int) bool {
-		return g.Add(l, 0, r.call([]string{"MSET", r.nameAt(here), "1", r.nameAt(shard), "2"}))
+		return g.Add(l, 0, r.call([]string{"MSET", r.nameAt(localShard), "1", r.nameAt(shard), "2"}))
 	}
-	if !batched(there) {
+	if !batched(remoteShard) {
 		t.Error("a call that needs only available shards is not batched")
 	}
-	if batched(down) {
+	if batched(downShard) {
 		t.Error("a call that needs an unavailable shard is batched")
 	}
 	d := *r.node.Env.Topology.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
-	d.Assignments[down] = topology.Assignment{Primary: 2, Epoch: 2}
-	if r.node.ApplyTopology(&d); !batched(down) {
+	d.Assignments[downShard] = topology.Assignment{Primary: 2, Epoch: 2}
+	if r.node.ApplyTopology(&d); !batched(downShard) {
 		t.Error("a call is not batched after its shard has failed over")
 	}
 }

@@ -9,10 +9,10 @@ import (
 )
 
 // A script of few but long commands does not keep an event loop.
-func TestScriptOfLongCommandsMovesOn(t *testing.T) {
-	row := command.Spec{Name: "long", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
+func TestScriptWithSlowCommandsEscalates(t *testing.T) {
+	spec := command.Spec{Name: "long", Group: command.GroupGeneric, Arity: 1, Route: command.RouteSaga}
 	runs := 0
-	r := newRig(t, 2, saga.Command{Spec: &row, Run: func(t *saga.Tx) {
+	r := newRig(t, 2, saga.Command{Spec: &spec, Run: func(t *saga.Tx) {
 		runs++
 		t.Env().ScriptTracker.Tick(t.Now, 0)
 		t.Out.OK()

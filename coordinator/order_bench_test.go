@@ -14,31 +14,31 @@ import (
 
 // BenchmarkOrder is what a node of three does for a group of calls of MGET or MSET that another node
 // coordinates, if the cluster has 16, 64 or 256 shards: one operation is a key.
-func BenchmarkOrder(b *testing.B) {
+func BenchmarkRequest(b *testing.B) {
 	for _, shards := range []int{16 / 3, 64 / 3, 256 / 3} {
 		b.Run(fmt.Sprint(shards), func(b *testing.B) {
 			r := newRig(b, shards)
-			for i := range orderKeys {
+			for i := range benchKeys {
 				r.inline(r.call([]string{"MSET", fmt.Sprint("key", i), "value"}))
 			}
 			r.node.Env.Cold.Store(true)
 			run := uint32(0)
 			for _, name := range []string{"GET", "SET"} {
-				b.Run(name, func(b *testing.B) { benchmarkOrder(b, r, name, &run) })
+				b.Run(name, func(b *testing.B) { benchmarkRequest(b, r, name, &run) })
 			}
 		})
 	}
 }
 
-const orderKeys = 500_000
+const benchKeys = 500_000
 
-func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
-	const keys, orders = 100, 256
+func benchmarkRequest(b *testing.B, r *rig, name string, run *uint32) {
+	const keys, requests = 100, 256
 	rng := rand.New(rand.NewPCG(1, 2))
 	process := r.node.Env.Incarnation()
-	list := make([][]byte, orders)
+	list := make([][]byte, requests)
 	for i := range list {
-		o := r.order(rng, name, keys, orderKeys)
+		o := r.request(rng, name, keys, benchKeys)
 		o.Saga, o.Attempt = r.node.Env.NewID(r.now), 1
 		if name == "SET" {
 			o.Participants = []topology.IncarnationID{process, process + 1}
@@ -51,7 +51,7 @@ func benchmarkOrder(b *testing.B, r *rig, name string, run *uint32) {
 	before := processCPU(b)
 	for i := range b.N/keys + 1 {
 		*run++
-		o, err := parser.Parse(list[i%orders], r.node.Env.Table)
+		o, err := parser.Parse(list[i%requests], r.node.Env.Table)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -76,15 +76,15 @@ func processCPU(b *testing.B) time.Duration {
 }
 
 // order returns one that reads or writes random keys.
-func (r *rig) order(rng *rand.Rand, name string, keys, space int) engine.SagaRequest {
+func (r *rig) request(rng *rand.Rand, name string, keys, space int) engine.SagaRequest {
 	o := engine.SagaRequest{Kind: engine.RequestRun, Round: 1, Proto: 2, Now: r.now, ReadOnly: name == "GET"}
 	work := make([]engine.Work, len(r.node.Env.Shards))
 	for range keys {
-		words := []string{name, fmt.Sprint("key", rng.IntN(space))}
+		argv := []string{name, fmt.Sprint("key", rng.IntN(space))}
 		if name == "SET" {
-			words = append(words, "value")
+			argv = append(argv, "value")
 		}
-		call := r.call(words)
+		call := r.call(argv)
 		w := &work[r.node.Env.ShardOf(call.Args[1])]
 		w.Steps = append(w.Steps, engine.SagaStep{Cmd: call.Cmd, Key: 1, Args: call.Args})
 	}

@@ -17,46 +17,46 @@ import (
 
 // fakePeers are the other nodes: they note what they are told, and can be cut off.
 type fakePeers struct {
-	mu        sync.Mutex
-	cut       bool
-	suspected bool
-	unreached int64
-	said      []string
-	orders    []*engine.SagaRequest
+	mu                sync.Mutex
+	partitioned       bool
+	suspected         bool
+	unreachableMillis int64
+	messages          []string
+	requests          []*engine.SagaRequest
 }
 
-func (p *fakePeers) note(format string, args ...any) bool {
+func (p *fakePeers) record(format string, args ...any) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.cut {
+	if p.partitioned {
 		return false
 	}
-	p.said = append(p.said, fmt.Sprintf(format, args...))
+	p.messages = append(p.messages, fmt.Sprintf(format, args...))
 	return true
 }
 
 func (p *fakePeers) SendRequest(to topology.MemberNumber, o *engine.SagaRequest) bool {
-	if !p.note("order %d to node %d", o.Kind, to) {
+	if !p.record("order %d to node %d", o.Kind, to) {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	own := *o
 	own.Work = slices.Clone(o.Work)
-	p.orders = append(p.orders, &own)
+	p.requests = append(p.requests, &own)
 	return true
 }
 
 func (p *fakePeers) SendResponse(to topology.MemberNumber, a *engine.SagaResponse) bool {
-	return p.note("answer %d of process %d to node %d", a.Kind, a.From, to)
+	return p.record("answer %d of process %d to node %d", a.Kind, a.From, to)
 }
 
 func (p *fakePeers) RemoveWaiter(to topology.MemberNumber, shard, db int, key []byte, id engine.SagaID) bool {
-	return p.note("remove waiter of %s in db %d for saga %d at shard %d of node %d", key, db, id, shard, to)
+	return p.record("remove waiter of %s in db %d for saga %d at shard %d of node %d", key, db, id, shard, to)
 }
 
 func (p *fakePeers) Unwatch(to topology.MemberNumber, shard, db int, key []byte) bool {
-	return p.note("unwatch %s in db %d at shard %d of node %d", key, db, shard, to)
+	return p.record("unwatch %s in db %d at shard %d of node %d", key, db, shard, to)
 }
 
 func (p *fakePeers) Suspected(topology.MemberNumber) bool {
@@ -68,31 +68,31 @@ func (p *fakePeers) Suspected(topology.MemberNumber) bool {
 func (p *fakePeers) Reachable(topology.MemberNumber) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.cut
+	return !p.partitioned
 }
 
 func (p *fakePeers) UnreachableMillis(topology.MemberNumber) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.unreached
+	return p.unreachableMillis
 }
 
 // take returns what was said since the last take.
-func (p *fakePeers) take() []string {
+func (p *fakePeers) drain() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	said := p.said
-	p.said = nil
-	return said
+	messages := p.messages
+	p.messages = nil
+	return messages
 }
 
 // The shards of a peerRig, and whose they are: this node's, node 2's, which is up,
 // node 3's, which is down, and nobody's.
 const (
-	here = iota
-	there
-	down
-	nowhere
+	localShard = iota
+	remoteShard
+	downShard
+	unassignedShard
 	peerShards
 )
 
@@ -103,7 +103,7 @@ func newPeerRig(t *testing.T) (*rig, *fakePeers) {
 	d := &topology.Topology{
 		Slots: topology.EvenSlots(peerShards), Epoch: 2, ClusterID: "some", Self: 1,
 		Members:     []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3, Status: topology.Status{State: topology.Down}}},
-		Assignments: []topology.Assignment{here: {Primary: 1, Epoch: 1}, there: {Primary: 2, Epoch: 1}, down: {Primary: 3, Epoch: 1}, nowhere: {}},
+		Assignments: []topology.Assignment{localShard: {Primary: 1, Epoch: 1}, remoteShard: {Primary: 2, Epoch: 1}, downShard: {Primary: 3, Epoch: 1}, unassignedShard: {}},
 	}
 	r.node.ApplyTopology(d)
 	for i := range r.node.Env.Shards {
@@ -123,11 +123,11 @@ func (r *rig) nameAt(index int) string {
 
 // live makes a saga of this node that lives, and returns what it is told.
 func (r *rig) live(id engine.SagaID) chan any {
-	told := make(chan any, 100)
-	c := &instance{n: r.sagas, id: id, sendToActor: func(message any) { told <- message }}
+	received := make(chan any, 100)
+	c := &instance{n: r.sagas, id: id, sendToActor: func(message any) { received <- message }}
 	r.sagas.register(c)
 	r.t.Cleanup(func() { c.unregister() })
-	return told
+	return received
 }
 
 // sagaOf is the identity of a saga of a node, whose process has the same number.
@@ -136,10 +136,10 @@ func sagaOf(node topology.MemberNumber, n int) engine.SagaID {
 }
 
 // Orders go to their participant's process. Where that leads nowhere, the saga is told so.
-func TestOrdersFindTheirParticipant(t *testing.T) {
+func TestRequestRouting(t *testing.T) {
 	r, p := newPeerRig(t)
 	now := time.Now().UnixMilli()
-	order := func(to topology.MemberNumber, process topology.IncarnationID) *engine.SagaResponse {
+	request := func(to topology.MemberNumber, process topology.IncarnationID) *engine.SagaResponse {
 		return r.sagas.sendRequest(nil, to, process, &engine.SagaRequest{Kind: engine.RequestAbort, Saga: sagaOf(1, 1), Attempt: 3, Now: now})
 	}
 	for _, c := range []struct {
@@ -147,40 +147,40 @@ func TestOrdersFindTheirParticipant(t *testing.T) {
 		process topology.IncarnationID
 		want    engine.ResponseKind
 	}{{1, 1, engine.ResponseAborted}, {3, 3, engine.ResponseDown}, {0, 0, engine.ResponseLost}, {2, 1 << 13, engine.ResponseLost}} {
-		if a := order(c.to, c.process); a == nil || a.Kind != c.want {
+		if a := request(c.to, c.process); a == nil || a.Kind != c.want {
 			t.Errorf("of node %d, process %d: %+v", c.to, c.process, a)
 		}
 	}
-	if said := p.take(); len(said) > 0 {
-		t.Errorf("said %q", said)
+	if messages := p.drain(); len(messages) > 0 {
+		t.Errorf("said %q", messages)
 	}
-	if a := order(2, 2); a != nil {
+	if a := request(2, 2); a != nil {
 		t.Errorf("answered %+v", a)
 	}
-	if said := p.take(); !slices.Equal(said, []string{"order 2 to node 2"}) {
-		t.Errorf("said %q", said)
+	if messages := p.drain(); !slices.Equal(messages, []string{"order 2 to node 2"}) {
+		t.Errorf("said %q", messages)
 	}
-	p.cut = true
-	if a := order(2, 2); a == nil || a.Kind != engine.ResponseUnsent { // there will be a way soon
+	p.partitioned = true
+	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnsent { // there will be a way soon
 		t.Errorf("answered %+v at once", a)
 	}
 	p.suspected = true
-	if a := order(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
+	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
 		t.Errorf("of a suspected node: %+v", a)
 	}
 	p.suspected = false
 	now -= connectTimeoutMillis + 1000
-	if a := order(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
+	if a := request(2, 2); a == nil || a.Kind != engine.ResponseUnreachable {
 		t.Errorf("of a node without a way for long: %+v", a)
 	}
-	p.unreached = connectTimeoutMillis
-	if a := order(2, 2); a == nil || a.Kind != engine.ResponsePartitioned {
+	p.unreachableMillis = connectTimeoutMillis
+	if a := request(2, 2); a == nil || a.Kind != engine.ResponsePartitioned {
 		t.Errorf("of a node that is cut off: %+v", a)
 	}
 }
 
 // What participants of this node say goes to the coordinator's node.
-func TestAnswersFindTheirCoordinator(t *testing.T) {
+func TestResponseRouting(t *testing.T) {
 	r, p := newPeerRig(t)
 	mine := r.live(sagaOf(1, 1))
 	r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(1, 1)})
@@ -190,8 +190,8 @@ func TestAnswersFindTheirCoordinator(t *testing.T) {
 	for _, node := range []topology.MemberNumber{2, 3, 4} { // up, down, and unknown
 		r.sagas.Respond(&engine.SagaResponse{Kind: engine.ResponseRan, Saga: sagaOf(node, 1)})
 	}
-	if said := p.take(); !slices.Equal(said, []string{"answer 0 of process 1 to node 2"}) {
-		t.Errorf("said %q", said)
+	if messages := p.drain(); !slices.Equal(messages, []string{"answer 0 of process 1 to node 2"}) {
+		t.Errorf("said %q", messages)
 	}
 }
 
@@ -199,14 +199,14 @@ func TestAnswersFindTheirCoordinator(t *testing.T) {
 func (p *fakePeers) sent() []*engine.SagaRequest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	orders := p.orders
-	p.orders = nil
-	return orders
+	requests := p.requests
+	p.requests = nil
+	return requests
 }
 
 // Participants of sagas that are over end as they have ended, or abort; those whose
 // coordinators have failed find out among themselves.
-func TestOrphans(t *testing.T) {
+func TestOrphanedParticipants(t *testing.T) {
 	r, p := newPeerRig(t)
 	broken := &instance{n: r.sagas, id: sagaOf(1, 2)}
 	r.sagas.dropFailed(broken)
@@ -217,7 +217,7 @@ func TestOrphans(t *testing.T) {
 		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
 		{engine.SagaResponse{Kind: engine.ResponseAborted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestAbort},
 		{engine.SagaResponse{Kind: engine.ResponseCommitted, Attempt: 2, Saga: sagaOf(1, 1)}, engine.RequestCommit},
-		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: there, Saga: sagaOf(1, 1)}, engine.RequestDecline},
+		{engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: remoteShard, Saga: sagaOf(1, 1)}, engine.RequestDecline},
 		{engine.SagaResponse{Kind: engine.ResponseRan, Attempt: 2, Saga: broken.id}, engine.RequestResolve},
 	} {
 		c.a.From = 2
@@ -245,15 +245,15 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 		}
 		r.sagas.RegisterWaiter(w)
 		if removed {
-			r.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(r.nameAt(there)), []byte(r.nameAt(here))})
-			want := fmt.Sprintf("remove waiter of %s in db 3 for saga %d at shard 1 of node 2", r.nameAt(there), id)
-			if said := p.take(); !slices.Equal(said, []string{want}) {
-				t.Errorf("said %q, want %q", said, want)
+			r.sagas.RemoveWaiter(w, 3, [][]byte{[]byte(r.nameAt(remoteShard)), []byte(r.nameAt(localShard))})
+			want := fmt.Sprintf("remove waiter of %s in db 3 for saga %d at shard 1 of node 2", r.nameAt(remoteShard), id)
+			if messages := p.drain(); !slices.Equal(messages, []string{want}) {
+				t.Errorf("said %q, want %q", messages, want)
 			}
 		}
-		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("k"), Position: 9})
+		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("k"), Position: 9})
 		first := p.sent()
-		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: there, DB: 3, Key: []byte("l"), Position: 8})
+		r.sagas.HandleResponse(&engine.SagaResponse{Kind: engine.ResponseKeyOffered, Saga: id, From: 2, Shard: remoteShard, DB: 3, Key: []byte("l"), Position: 8})
 		second := p.sent()
 		if !removed && (!slices.Equal(handed, []string{fmt.Sprint(3, "k", 9)}) || len(first) != 0) {
 			t.Errorf("handed %q, sent %+v", handed, first)
@@ -264,7 +264,7 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 		if len(second) != 1 || second[0].Kind != engine.RequestDecline {
 			t.Errorf("the second is sent %+v", second)
 		}
-		p.take()
+		p.drain()
 	}
 }
 
@@ -272,9 +272,9 @@ func TestWaitersAreWokenOnce(t *testing.T) {
 // message; a node that cannot be reached keeps them.
 func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	r, p := newPeerRig(t)
-	name, far := r.nameAt(here), r.nameAt(there)
+	name, far := r.nameAt(localShard), r.nameAt(remoteShard)
 	w := &engine.Waiter{Saga: sagaOf(1, 1)}
-	r.on(here, func(e *engine.Engine) {
+	r.on(localShard, func(e *engine.Engine) {
 		var k keyspace.Key
 		e.KS.Key(&k, 2, []byte(name))
 		e.Wait(&k, w)
@@ -282,7 +282,7 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	r.sagas.RegisterWaiter(w)
 	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(name), []byte(far)})
 	r.single("GET", name) // is after what was told before
-	r.on(here, func(e *engine.Engine) {
+	r.on(localShard, func(e *engine.Engine) {
 		if n := e.Waiting(); n != 0 {
 			t.Errorf("%d keys are waited for", n)
 		}
@@ -294,22 +294,22 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 	for !r.runner.Inline(watch) { // the shard may not be at rest yet
 		runtime.Gosched()
 	}
-	r.on(here, func(e *engine.Engine) {
+	r.on(localShard, func(e *engine.Engine) {
 		if e.Watched() != 1 {
 			t.Errorf("%d keys are watched", e.Watched())
 		}
 	})
-	p.take()
+	p.drain()
 	r.sagas.Unwatch([]saga.Watch{{DB: 0, Key: []byte(name)}, {DB: 5, Key: []byte(far)}})
-	r.on(here, func(e *engine.Engine) {
+	r.on(localShard, func(e *engine.Engine) {
 		if e.Watched() != 0 {
 			t.Errorf("%d keys stay watched", e.Watched())
 		}
 	})
-	if said, want := p.take(), fmt.Sprintf("unwatch %s in db 5 at shard 1 of node 2", far); !slices.Equal(said, []string{want}) {
-		t.Errorf("said %q, want %q", said, want)
+	if messages, want := p.drain(), fmt.Sprintf("unwatch %s in db 5 at shard 1 of node 2", far); !slices.Equal(messages, []string{want}) {
+		t.Errorf("said %q, want %q", messages, want)
 	}
-	p.cut = true
+	p.partitioned = true
 	r.sagas.Unwatch([]saga.Watch{{DB: 5, Key: []byte(far)}})
 	r.sagas.RemoveWaiter(w, 2, [][]byte{[]byte(far)})
 }
@@ -317,11 +317,11 @@ func TestRemoveWaiterAndUnwatch(t *testing.T) {
 // When the node may serve no more, every saga under way learns of it.
 func TestFence(t *testing.T) {
 	r, _ := newPeerRig(t)
-	told := make(chan any, 4)
+	received := make(chan any, 4)
 	for i := range 3 {
 		c := &instance{n: r.sagas, id: sagaOf(1, i)}
 		if i < 2 {
-			c.sendToActor = func(message any) { told <- message }
+			c.sendToActor = func(message any) { received <- message }
 		} // else it has not begun
 		r.sagas.mu.Lock()
 		r.sagas.live[c.id] = c
@@ -330,11 +330,11 @@ func TestFence(t *testing.T) {
 	}
 	r.sagas.Fence()
 	for range 2 {
-		if m := <-told; m != any(fencedMsg{}) {
+		if m := <-received; m != any(fencedMsg{}) {
 			t.Errorf("told %v", m)
 		}
 	}
-	if len(told) > 0 {
+	if len(received) > 0 {
 		t.Error("told twice")
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A node that takes over from two processes at once answers for each only when it has read that one's log: it may have promised something.
-func TestTwoTakeovers(t *testing.T) {
+func TestTwoSimultaneousFailovers(t *testing.T) {
 	r, _ := newPeerRig(t)
 	d := *r.node.Env.Topology.Load()
 	d.Epoch++
@@ -20,11 +20,11 @@ func TestTwoTakeovers(t *testing.T) {
 		return r.sagas.HandleRequest(&engine.SagaRequest{Kind: engine.RequestAbort, Saga: 2, Attempt: 1, To: p}) != nil
 	}
 	for _, of := range []topology.IncarnationID{0, 7} {
-		past, err := NewRecoveredTxns(of, &replay.State{})
+		txns, err := NewRecoveredTxns(of, &replay.State{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if past.RestoreParticipants(r.sagas); answers(7) != (of == 7) || answers(8) {
+		if txns.RestoreParticipants(r.sagas); answers(7) != (of == 7) || answers(8) {
 			t.Errorf("after the log of %d it answers for 7: %v, for 8: %v", of, answers(7), answers(8))
 		}
 	}
@@ -34,14 +34,14 @@ func TestTwoTakeovers(t *testing.T) {
 }
 
 // A checkpoint may begin before all shards of the last process are open. It must have the outcomes, as the log before it goes.
-func TestOutcomesAreThereBeforeTheShards(t *testing.T) {
+func TestOutcomesAreRestoredBeforeShardsOpen(t *testing.T) {
 	r, _ := newPeerRig(t)
 	id := changelog.Saga{ID: uint64(sagaOf(2, 1)), Attempt: 1}
-	past, err := NewRecoveredTxns(0, &replay.State{Shards: map[int]replay.Shard{here: {}}, Outcomes: []replay.Outcome{{Saga: id, Committed: true}}})
+	txns, err := NewRecoveredTxns(0, &replay.State{Shards: map[int]replay.Shard{localShard: {}}, Outcomes: []replay.Outcome{{Saga: id, Committed: true}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if past.RestoreParticipants(r.sagas); len(r.sagas.Outcomes()) != 1 {
+	if txns.RestoreParticipants(r.sagas); len(r.sagas.Outcomes()) != 1 {
 		t.Errorf("the outcomes are %v", r.sagas.Outcomes())
 	}
 }

@@ -13,14 +13,14 @@ import (
 )
 
 // following is a node whose only shard goes through states of the catalog.
-type following struct {
+type topologyRig struct {
 	*rig
 	d topology.Topology
 }
 
 // newFollowing returns node 1, which knows of node 2 and of the shard as it is at p.
-func newFollowing(t *testing.T, p topology.Assignment) *following {
-	r := &following{rig: newRig(t, 1)}
+func newTopologyRig(t *testing.T, p topology.Assignment) *topologyRig {
+	r := &topologyRig{rig: newRig(t, 1)}
 	r.d = topology.Topology{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1,
 		Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}, {Number: 2, IncarnationID: 2, Incarnation: 1}},
@@ -30,7 +30,7 @@ func newFollowing(t *testing.T, p topology.Assignment) *following {
 }
 
 // next makes the node follow the next directory.
-func (r *following) next(f func(d *topology.Topology)) {
+func (r *topologyRig) next(f func(d *topology.Topology)) {
 	d := r.d
 	d.Epoch++
 	d.Members = append([]topology.Member(nil), d.Members...)
@@ -42,51 +42,51 @@ func (r *following) next(f func(d *topology.Topology)) {
 	}
 }
 
-func (r *following) to(p topology.Assignment) {
+func (r *topologyRig) assign(p topology.Assignment) {
 	r.next(func(d *topology.Topology) { d.Assignments[0] = p })
 }
 
 // is checks whether the shard serves, and with how many keys.
-func (r *following) is(open bool, epoch uint64, keys int) {
+func (r *topologyRig) expect(open bool, epoch uint64, keys int) {
 	r.t.Helper()
 	r.on(0, func(e *engine.Engine) {
 		if e.Closed() == open || open && (e.Epoch() != epoch || e.KS.Len(0) != keys) {
 			r.t.Errorf("closed: %v, epoch %d, %d keys; want closed: %v, epoch %d, %d keys", e.Closed(), e.Epoch(), e.KS.Len(0), !open, epoch, keys)
 		}
 	})
-	if owner := r.node.Env.Shards[0].RemotePrimary(); open != (owner == 0) {
-		r.t.Errorf("commands go to %d, open: %v", owner, open)
+	if primary := r.node.Env.Shards[0].RemotePrimary(); open != (primary == 0) {
+		r.t.Errorf("commands go to %d, open: %v", primary, open)
 	}
 }
 
 // put sets a key.
-func (r *following) put() {
+func (r *topologyRig) put() {
 	if out := r.single("SET", "key", "value"); out != "+OK" {
 		r.t.Errorf("SET: %q", out)
 	}
 }
 
 var (
-	ours   = topology.Assignment{Primary: 1, Epoch: 5}
-	theirs = topology.Assignment{Primary: 2, Epoch: 5}
+	localAssignment  = topology.Assignment{Primary: 1, Epoch: 5}
+	remoteAssignment = topology.Assignment{Primary: 2, Epoch: 5}
 )
 
 // What stays here keeps its data, also while it moves away and if that is given up.
-func TestPlaceStays(t *testing.T) {
-	r := newFollowing(t, ours)
+func TestShardKeepsDataDuringMove(t *testing.T) {
+	r := newTopologyRig(t, localAssignment)
 	r.put()
-	r.is(true, 5, 1)
-	r.to(topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7})
-	r.is(true, 5, 1)
-	r.to(ours)
-	r.is(true, 5, 1)
-	r.to(topology.Assignment{Primary: 2, Epoch: 6})
-	r.is(false, 0, 0)
+	r.expect(true, 5, 1)
+	r.assign(topology.Assignment{Primary: 1, Epoch: 5, MoveTarget: 2, MoveID: 7})
+	r.expect(true, 5, 1)
+	r.assign(localAssignment)
+	r.expect(true, 5, 1)
+	r.assign(topology.Assignment{Primary: 2, Epoch: 6})
+	r.expect(false, 0, 0)
 }
 
 // chunks are a shard with one key, as a source sends it.
 func chunks(t *testing.T, move uint64) (list [][]byte) {
-	r := &following{rig: newRig(t, 1)}
+	r := &topologyRig{rig: newRig(t, 1)}
 	r.put()
 	r.on(0, func(e *engine.Engine) {
 		e.BeginExport(move)
@@ -100,7 +100,7 @@ func chunks(t *testing.T, move uint64) (list [][]byte) {
 	return list
 }
 
-func (r *following) take(move uint64, chunks [][]byte) {
+func (r *topologyRig) importChunks(move uint64, chunks [][]byte) {
 	r.on(0, func(e *engine.Engine) {
 		e.BeginImport(move, shard.Makers())
 		for _, c := range chunks {
@@ -113,7 +113,7 @@ func (r *following) take(move uint64, chunks [][]byte) {
 
 // What has moved here opens with what has come; not at all if some of it is missing;
 // and empty if it was lost meanwhile, which the catalog knows.
-func TestPlaceArrives(t *testing.T) {
+func TestShardOpensAfterMove(t *testing.T) {
 	moving := topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7}
 	all := chunks(t, 7)
 	for _, c := range []struct {
@@ -133,41 +133,41 @@ func TestPlaceArrives(t *testing.T) {
 		{"an empty one is lost", nil, func(d *topology.Topology) { d.Assignments[0].SourceMoveID = 0 }, true, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newFollowing(t, theirs)
-			r.is(false, 0, 0)
-			r.to(moving)
-			r.take(7, c.chunks)
-			r.is(false, 0, 0)
+			r := newTopologyRig(t, remoteAssignment)
+			r.expect(false, 0, 0)
+			r.assign(moving)
+			r.importChunks(7, c.chunks)
+			r.expect(false, 0, 0)
 			r.next(func(d *topology.Topology) {
 				d.Assignments[0] = topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}
 				c.then(d)
 			})
-			r.is(c.open, 6, c.keys)
+			r.expect(c.open, 6, c.keys)
 			if n := r.node.Env.Shards[0].Engine.Keys.Load(); n != int64(c.keys) {
 				t.Errorf("it is said to have %d keys", n)
 			}
 			// And if it has been elsewhere, and was lost there.
-			r.to(topology.Assignment{Primary: 2, Epoch: 7})
-			r.is(false, 0, 0)
-			r.to(topology.Assignment{Primary: 1, Epoch: 8, LostAt: 10})
-			r.is(true, 8, 0)
+			r.assign(topology.Assignment{Primary: 2, Epoch: 7})
+			r.expect(false, 0, 0)
+			r.assign(topology.Assignment{Primary: 1, Epoch: 8, LostAt: 10})
+			r.expect(true, 8, 0)
 		})
 	}
 }
 
 // A shard that has been elsewhere without this node's knowing does not come back with
 // what it had here.
-func TestPlaceKeepsNothingOld(t *testing.T) {
-	r := newFollowing(t, ours)
+func TestShardDiscardsStaleData(t *testing.T) {
+	r := newTopologyRig(t, localAssignment)
 	r.put()
-	r.to(topology.Assignment{Primary: 1, Epoch: 8, LostAt: 10, LostKeys: 3})
-	r.is(true, 8, 0)
+	r.assign(topology.Assignment{Primary: 1, Epoch: 8, LostAt: 10, LostKeys: 3})
+	r.expect(true, 8, 0)
 	r.put()
-	r.is(true, 8, 1)
+	r.expect(true, 8, 1)
 }
 
 // quick makes the node follow several directories before its shard runs once.
-func (r *following) quick(list ...topology.Assignment) {
+func (r *topologyRig) applyAtOnce(list ...topology.Assignment) {
 	r.t.Helper()
 	h := r.node.Env.Shards[0]
 	for !h.Mailbox.TryLock() {
@@ -175,42 +175,42 @@ func (r *following) quick(list ...topology.Assignment) {
 	}
 	defer h.Mailbox.Unlock()
 	for _, p := range list {
-		r.to(p)
+		r.assign(p)
 	}
 }
 
 // A shard that is late to follow does in the end what the newest directory asks for,
 // and never serves under an epoch that is over.
-func TestPlaceInQuickTurns(t *testing.T) {
+func TestRapidTopologyChanges(t *testing.T) {
 	here := func(epoch uint64) topology.Assignment {
 		return topology.Assignment{Primary: 1, Epoch: epoch, LostAt: int64(epoch)}
 	}
 	there := func(epoch uint64) topology.Assignment {
 		return topology.Assignment{Primary: 2, Epoch: epoch, LostAt: int64(epoch)}
 	}
-	for _, first := range []topology.Assignment{ours, theirs} {
-		r := newFollowing(t, first)
-		if first == ours {
+	for _, first := range []topology.Assignment{localAssignment, remoteAssignment} {
+		r := newTopologyRig(t, first)
+		if first == localAssignment {
 			r.put()
 		}
-		r.quick(here(6), there(7))
-		r.is(false, 0, 0)
-		r.quick(here(8), there(9), here(10))
-		r.is(true, 10, 0)
+		r.applyAtOnce(here(6), there(7))
+		r.expect(false, 0, 0)
+		r.applyAtOnce(here(8), there(9), here(10))
+		r.expect(true, 10, 0)
 		r.put()
-		r.quick(there(11), here(12), there(13))
-		r.is(false, 0, 0)
-		r.quick(there(14), here(15))
-		r.is(true, 15, 0)
-		r.quick(here(16), here(17))
-		r.is(true, 17, 0)
+		r.applyAtOnce(there(11), here(12), there(13))
+		r.expect(false, 0, 0)
+		r.applyAtOnce(there(14), here(15))
+		r.expect(true, 15, 0)
+		r.applyAtOnce(here(16), here(17))
+		r.expect(true, 17, 0)
 	}
 	// What a move has brought is of no use once the shard is elsewhere again.
-	r := newFollowing(t, theirs)
-	r.to(topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7})
-	r.take(7, chunks(t, 7))
-	r.quick(topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, there(7))
-	r.is(false, 0, 0)
+	r := newTopologyRig(t, remoteAssignment)
+	r.assign(topology.Assignment{Primary: 2, Epoch: 5, MoveTarget: 1, MoveID: 7})
+	r.importChunks(7, chunks(t, 7))
+	r.applyAtOnce(topology.Assignment{Primary: 1, Epoch: 6, SinceEpoch: 6, SourceMoveID: 7}, there(7))
+	r.expect(false, 0, 0)
 	r.on(0, func(e *engine.Engine) {
 		if e.Importing(7) || e.Epoch() == 6 {
 			t.Errorf("importing: %v, epoch %d", e.Importing(7), e.Epoch())
@@ -221,7 +221,7 @@ func TestPlaceInQuickTurns(t *testing.T) {
 // TestLogUsesPatches checks that a change to a small collection is logged as a patch, not as the whole value.
 func TestLogUsesPatches(t *testing.T) {
 	log := changelog.New()
-	r := &following{rig: newLoggingRig(t, 1, log)}
+	r := &topologyRig{rig: newLoggingRig(t, 1, log)}
 	r.d = topology.Topology{
 		Slots: r.node.Env.Slots, Epoch: 2, ClusterID: "c", Self: 1, Assignments: []topology.Assignment{{Primary: 1, Epoch: 1}},
 		Members: []topology.Member{{Number: 1, IncarnationID: 1, Incarnation: 1}},

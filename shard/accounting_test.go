@@ -119,7 +119,7 @@ func TestAccountingMatchesAllocations(t *testing.T) {
 
 func checkAccounting(t *testing.T, s shape, size int) {
 	const limit = 3 << 20
-	n := newLimited(t, 1, keyspace.NoEviction, limit, nil)
+	n := newLimitedNode(t, 1, keyspace.NoEviction, limit, nil)
 	defer n.close()
 	n.cfg.Notify = 0
 	n.do("SET", "first", "key") // This allocates the slot directory, which is overhead.
@@ -135,9 +135,9 @@ func checkAccounting(t *testing.T, s shape, size int) {
 			keys = i/s.writesPerKey + 1
 		}
 		for _, command := range s.write(fmt.Sprint("key", keys), i, size) {
-			answer := n.do(command...)
-			if full = full || answer == "-OOM"; !full && answer[0] == '-' && !strings.HasPrefix(answer, "-BUSYGROUP") {
-				t.Fatalf("%s: %s", command[0], answer)
+			got := n.do(command...)
+			if full = full || got == "-OOM"; !full && got[0] == '-' && !strings.HasPrefix(got, "-BUSYGROUP") {
+				t.Fatalf("%s: %s", command[0], got)
 			}
 		}
 	}
@@ -151,8 +151,8 @@ func checkAccounting(t *testing.T, s shape, size int) {
 	for i := range keys {
 		n.do("~del", fmt.Sprint("key", i+1))
 	}
-	if answer := n.do("SET", "first", "key"); answer != "+OK" {
-		t.Errorf("the first write after deleting everything: %s", answer)
+	if got := n.do("SET", "first", "key"); got != "+OK" {
+		t.Errorf("the first write after deleting everything: %s", got)
 	}
 	n.do("GETDEL", "first")
 	n.shards[0].Call(func(e *engine.Engine) {

@@ -13,7 +13,7 @@ import (
 // its node still holds the lease and nobody else would take the shard over.
 func TestShardSurvivesRepeatedPanics(t *testing.T) {
 	t.Parallel()
-	n := newLimited(t, 1, keyspace.NoEviction, 0, nil)
+	n := newLimitedNode(t, 1, keyspace.NoEviction, 0, nil)
 	defer n.close()
 	n.do("SET", "k", "v")
 	for i := range 30 {

@@ -22,7 +22,7 @@ import (
 )
 
 // limited is a node's shards with a limit on their memory.
-type limited struct {
+type limitedNode struct {
 	t      rapid.TB
 	actors *actor.ActorSystem
 	table  *command.Table
@@ -35,16 +35,16 @@ type limited struct {
 }
 
 // Notify implements engine.Effects.
-func (n *limited) Notify(_ int, _ engine.Class, event string, _ []byte) { n.events[event]++ }
+func (n *limitedNode) Notify(_ int, _ engine.Class, event string, _ []byte) { n.events[event]++ }
 
-func newLimited(t rapid.TB, count int, policy keyspace.Policy, limit int64, log *changelog.Log) *limited {
+func newLimitedNode(t rapid.TB, count int, policy keyspace.Policy, limit int64, log *changelog.Log) *limitedNode {
 	t.Helper()
 	commands := shard.Commands()
 	table, err := command.NewTable(enginetest.Specs(commands))
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &limited{
+	n := &limitedNode{
 		t: t, table: table, cfg: engine.DefaultConfig(), memory: shard.NewMemory(),
 		slots: topology.EvenSlots(count), now: enginetest.StartTime, events: map[string]int{},
 	}
@@ -69,7 +69,7 @@ func newLimited(t rapid.TB, count int, policy keyspace.Policy, limit int64, log 
 	return n
 }
 
-func (n *limited) close() {
+func (n *limitedNode) close() {
 	n.actors.Shutdown()
 	for _, h := range n.shards {
 		h.Engine.KS.Close()
@@ -77,14 +77,14 @@ func (n *limited) close() {
 }
 
 // do runs a command as a gateway does: what may need memory is refused if there is none.
-func (n *limited) do(words ...string) string {
-	args := make([][]byte, len(words))
-	for i, w := range words {
+func (n *limitedNode) do(strs ...string) string {
+	args := make([][]byte, len(strs))
+	for i, w := range strs {
 		args[i] = []byte(w)
 	}
 	info, key := n.table.Lookup(args[0]), 1
 	if info == nil {
-		info = n.table.Internal(words[0])
+		info = n.table.Internal(strs[0])
 	} else if len(info.Subs()) > 0 {
 		info, key = info.Sub(args[1]), 2
 	}
@@ -105,7 +105,7 @@ func (n *limited) do(words ...string) string {
 }
 
 // used adds up what all shards take.
-func (n *limited) used() (sum int64) {
+func (n *limitedNode) used() (sum int64) {
 	for _, h := range n.shards {
 		used, _ := h.Engine.MemoryUsage()
 		sum += used
@@ -113,7 +113,7 @@ func (n *limited) used() (sum int64) {
 	return sum
 }
 
-func (n *limited) evicted() (sum int) {
+func (n *limitedNode) evicted() (sum int) {
 	for _, h := range n.shards {
 		sum += int(h.Engine.KS.EvictedTotal())
 	}
@@ -121,14 +121,14 @@ func (n *limited) evicted() (sum int) {
 }
 
 // The limit holds whatever is written, and only keys go that the policy names.
-func TestLimitHolds(t *testing.T) {
+func TestMaxMemoryIsEnforced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const limit, largest = 64 << 10, 4 << 10
 		policy := rapid.SampledFrom([]keyspace.Policy{
 			keyspace.NoEviction, keyspace.AllKeysLRU, keyspace.AllKeysLFU, keyspace.AllKeysRandom,
 			keyspace.VolatileLRU, keyspace.VolatileLFU, keyspace.VolatileRandom, keyspace.VolatileTTL,
 		}).Draw(t, "policy")
-		n := newLimited(t, rapid.SampledFrom([]int{1, 3, 16}).Draw(t, "shards"), policy, limit, nil)
+		n := newLimitedNode(t, rapid.SampledFrom([]int{1, 3, 16}).Draw(t, "shards"), policy, limit, nil)
 		defer n.close()
 		persistent, volatile := map[string]bool{}, map[string]bool{}
 		refused := 0
@@ -156,21 +156,21 @@ func TestLimitHolds(t *testing.T) {
 			default:
 				n.do("GET", key)
 			}
-			if got, most := n.used(), int64(limit+largest+2<<10); got > most { // what was written last comes on top
+			if got, maxUsed := n.used(), int64(limit+largest+2<<10); got > maxUsed { // what was written last comes on top
 				t.Fatalf("%d: %d bytes in use", i, got)
 			}
 			if got := n.memory.Used(); got < n.used()-int64(len(n.shards))*64 || got > n.used()+int64(len(n.shards))*64 {
 				t.Fatalf("%d: %d bytes in use are taken for %d", i, n.used(), got)
 			}
 		}
-		there := 0
+		remaining := 0
 		for key := range persistent {
 			if n.do("TYPE", key) == "+string" {
-				there++
+				remaining++
 			}
 		}
-		if there < len(persistent) && (policy == keyspace.NoEviction || policy >= keyspace.VolatileLRU) {
-			t.Fatalf("%v: %d of %d keys without an expiry are left", policy, there, len(persistent))
+		if remaining < len(persistent) && (policy == keyspace.NoEviction || policy >= keyspace.VolatileLRU) {
+			t.Fatalf("%v: %d of %d keys without an expiry are left", policy, remaining, len(persistent))
 		}
 		if policy == keyspace.NoEviction && n.evicted() > 0 || refused > 0 && policy != keyspace.NoEviction && policy < keyspace.VolatileLRU {
 			t.Fatalf("%v: %d keys evicted, %d writes refused", policy, n.evicted(), refused)

@@ -14,7 +14,7 @@ var elements = flag.Int("elements", 100_000, "size of the largest values that Be
 
 // growing are commands whose cost must not grow with a value, or by its logarithm only. N stands for one of its
 // elements; what is added by one command of a line is removed by the next.
-var growing = map[string]string{
+var growthCommands = map[string]string{
 	"string": `GETRANGE string N N|SETRANGE string N x|GETBIT string N|SETBIT string N 1|BITFIELD string GET u8 N|BITFIELD_RO string GET u8 N|STRLEN string
 GET key:N|SET key:N 1|SET key:N 1 EX 100|GETSET key:N 1|GETEX key:N EX 100|INCR key:N|DECR key:N|INCRBY key:N 2|DECRBY key:N 2|INCRBYFLOAT key:N 2
 APPEND key:N x|SETEX key:N 100 1|PSETEX key:N 100000 1|SETNX key:N 1|SET new 1;GETDEL new|EXPIRE key:N 100|PEXPIRE key:N 100000|EXPIREAT key:N 9999999999
@@ -37,11 +37,11 @@ func fill(h *enginetest.Harness, kind string, n int) {
 	part := 1000
 	add := func(first string, element func(i int) string) {
 		for from := 0; from < n; from += part {
-			words := strings.Fields(first)
+			args := strings.Fields(first)
 			for i := from; i < min(from+part, n); i++ {
-				words = append(words, strings.Fields(element(i))...)
+				args = append(args, strings.Fields(element(i))...)
 			}
-			h.DoArgs(words...)
+			h.DoArgs(args...)
 		}
 	}
 	switch kind {
@@ -77,7 +77,7 @@ func BenchmarkGrowth(b *testing.B) {
 		for n := 1000; n <= *elements; n *= 100 {
 			h := newPlain(b)
 			fill(h, kind, n)
-			for _, line := range strings.FieldsFunc(growing[kind], func(r rune) bool { return r == '|' || r == '\n' }) {
+			for _, line := range strings.FieldsFunc(growthCommands[kind], func(r rune) bool { return r == '|' || r == '\n' }) {
 				b.Run(fmt.Sprintf("%s/elements=%d", strings.ReplaceAll(line, " ", "_"), n), func(b *testing.B) {
 					lines := instances(line, n)
 					for i := 0; b.Loop(); i++ {

@@ -23,18 +23,18 @@ import (
 
 // mover is a shard on its way from source to target.
 type mover struct {
-	t      testing.TB
-	source *enginetest.Harness
-	shadow *shadow.Shadow // of the source
-	target *enginetest.Harness
-	rand   *rng.Rand
-	live   []*liveSaga
-	sagas  engine.SagaID
-	ended  bool
-	chunks [][]byte
-	move   uint64
-	only   func() []string // what commands there are, if not all
-	skew   int64           // of the target's clock, milliseconds
+	t         testing.TB
+	source    *enginetest.Harness
+	shadow    *shadow.Shadow // of the source
+	target    *enginetest.Harness
+	rand      *rng.Rand
+	live      []*liveSaga
+	sagas     engine.SagaID
+	ended     bool
+	chunks    [][]byte
+	move      uint64
+	generator func() []string // what commands there are, if not all
+	skew      int64           // of the target's clock, milliseconds
 }
 
 type liveSaga struct {
@@ -51,28 +51,28 @@ func newMover(t testing.TB, seed uint64, options ...func(*engine.Options)) *move
 	m.target = enginetest.New(t, shard.Commands())
 	m.target.Engine = engine.New(engine.Options{
 		Slots: slot.Count, Seed: 99, Handlers: engine.Handlers(m.target.Table, shard.Commands()),
-		Effects: quiet{}, Config: m.target.Config,
+		Effects: noEffects{}, Config: m.target.Config,
 	})
 	m.target.Engine.SetCoordinators(0, m)
 	m.target.Engine.Close()
 	for _, h := range []*enginetest.Harness{m.source, m.target} {
 		h.Config.Notify = 0
 	}
-	m.setForms(8, 64)
+	m.setEncodingLimits(8, 64)
 	return m
 }
 
 // setForms says up to how many elements, how long, values have their small form.
-func (m *mover) setForms(entries, value int) {
+func (m *mover) setEncodingLimits(entries, value int) {
 	for _, h := range []*enginetest.Harness{m.source, m.target} {
 		h.Config.HashMaxEntries, h.Config.ZSetMaxEntries, h.Config.SetMaxIntset = entries, entries, entries
 		h.Config.HashMaxValue, h.Config.ZSetMaxValue = value, value
 	}
 }
 
-type quiet struct{}
+type noEffects struct{}
 
-func (quiet) Notify(int, engine.Class, string, []byte) {}
+func (noEffects) Notify(int, engine.Class, string, []byte) {}
 
 // Answer implements engine.Coordinators.
 func (m *mover) Respond(*engine.SagaResponse) {}
@@ -124,7 +124,7 @@ func TestMoveOfEverything(t *testing.T) {
 			t.Parallel()
 			m := newMover(t, seed)
 			if seed%4 == 0 { // large values of the small forms
-				m.setForms(100_000, 64<<10)
+				m.setEncodingLimits(100_000, 64<<10)
 			}
 			for range 60 {
 				m.change()
@@ -152,7 +152,7 @@ func (m *mover) reopenSource() string {
 	return dump(m.source)
 }
 
-func (m *mover) pick(words ...string) string { return words[m.rand.Intn(len(words))] }
+func (m *mover) pick(choices ...string) string { return choices[m.rand.Intn(len(choices))] }
 
 func (m *mover) key() string {
 	if m.rand.Intn(60) == 0 {
@@ -176,8 +176,8 @@ func (m *mover) text() string {
 
 // line is a random command on one key.
 func (m *mover) line() []string {
-	if m.only != nil {
-		return m.only()
+	if m.generator != nil {
+		return m.generator()
 	}
 	k := m.key()
 	switch m.rand.Intn(26) {
@@ -423,7 +423,7 @@ func dump(h *enginetest.Harness) string {
 		h.Engine.KS.Scan(db, 0, 1<<40, func(r data.Ref) { keys = append(keys, string(h.Engine.KS.Arena.Key(r))) })
 		for _, key := range keys {
 			lines = append(lines, fmt.Sprintf("%d %.40s… %d %s %s %s", db, key, len(key),
-				h.DoArgs("OBJECT", "ENCODING", key), h.DoArgs("PEXPIRETIME", key), brief(content(h, key))))
+				h.DoArgs("OBJECT", "ENCODING", key), h.DoArgs("PEXPIRETIME", key), summarize(content(h, key))))
 		}
 	}
 	slices.Sort(lines)
@@ -431,7 +431,7 @@ func dump(h *enginetest.Harness) string {
 }
 
 // brief stands for texts: their beginning, number and digest.
-func brief(texts []string) string {
+func summarize(texts []string) string {
 	digest := fnv.New64a()
 	for _, text := range texts {
 		fmt.Fprint(digest, len(text), " ")
@@ -467,9 +467,9 @@ func content(h *enginetest.Harness, key string) []string {
 }
 
 // bulks returns the texts of a reply that is an array.
-func bulks(h *enginetest.Harness, words ...string) (texts []string) {
+func bulks(h *enginetest.Harness, strs ...string) (texts []string) {
 	var args [][]byte
-	for _, w := range words {
+	for _, w := range strs {
 		args = append(args, []byte(w))
 	}
 	rest := string(h.Raw(args))

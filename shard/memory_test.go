@@ -12,12 +12,12 @@ import (
 )
 
 // many runs a command that has n more words, made by word.
-func many(h *enginetest.Harness, line string, n int, word func(i int) string) {
-	words := strings.Fields(line)
+func doMany(h *enginetest.Harness, line string, n int, word func(i int) string) {
+	args := strings.Fields(line)
 	for i := range n {
-		words = append(words, strings.Fields(word(i))...)
+		args = append(args, strings.Fields(word(i))...)
 	}
-	h.DoArgs(words...)
+	h.DoArgs(args...)
 }
 
 // TestSmallCollectionsAreSmall holds the memory of collections, as the arena counts it, to
@@ -42,7 +42,7 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 			for key := range keys {
 				line := fmt.Sprintf(c.line, key)
 				if !single {
-					many(h, line, c.n, c.word)
+					doMany(h, line, c.n, c.word)
 					continue
 				}
 				for i := range c.n {
@@ -70,7 +70,7 @@ func TestSmallCollectionsAreSmall(t *testing.T) {
 // TestNothingStaysOfCollections runs random commands on all types, which grow over the limits
 // of their small forms and are replaced by each other, some undone; once all keys are gone
 // nothing may be left of them.
-func TestNothingStaysOfCollections(t *testing.T) {
+func TestCollectionsDoNotLeak(t *testing.T) {
 	outer := t
 	rapid.Check(t, func(t *rapid.T) {
 		h := enginetest.New(outer, shard.Commands())
@@ -83,16 +83,16 @@ func TestNothingStaysOfCollections(t *testing.T) {
 		word := rapid.SampledFrom([]string{"a", "b", "1", "-70000", "9000000000", "c", strings.Repeat("w", 70), strings.Repeat("x", 5000)})
 		run := func(n int) {
 			for range n {
-				words := strings.Fields(rapid.SampledFrom(lines).Draw(t, "line"))
-				for i := range words {
-					if words[i] == "%s" {
-						words[i] = word.Draw(t, "word")
+				args := strings.Fields(rapid.SampledFrom(lines).Draw(t, "line"))
+				for i := range args {
+					if args[i] == "%s" {
+						args[i] = word.Draw(t, "word")
 						if i == 1 {
-							words[i] = rapid.SampledFrom([]string{"k", "l"}).Draw(t, "key")
+							args[i] = rapid.SampledFrom([]string{"k", "l"}).Draw(t, "key")
 						}
 					}
 				}
-				h.DoArgs(words...)
+				h.DoArgs(args...)
 			}
 		}
 		ks := h.Engine.KS

@@ -17,7 +17,7 @@ import (
 )
 
 // TestCopy: a shard is copied while it is written, and the copy with the log's records after it is the shard.
-func TestCopy(t *testing.T) {
+func TestSnapshotDuringWrites(t *testing.T) {
 	log := changelog.New()
 	h := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Changes = log.Shard(0) })
 	actors := system.New(slog.New(slog.DiscardHandler))

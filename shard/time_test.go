@@ -8,7 +8,7 @@ import (
 
 // TestKeysLiveAsLongAtAnotherClock: a key ends when its time has come, not when the clock
 // of the machine says so that its shard has moved to.
-func TestKeysLiveAsLongAtAnotherClock(t *testing.T) {
+func TestTTLSurvivesClockSkew(t *testing.T) {
 	const hour = int64(time.Hour / time.Millisecond)
 	for _, skew := range []int64{0, 24 * hour, -24 * hour} {
 		t.Run(fmt.Sprint(skew/hour, " hours"), func(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"github.com/troupedb/troupe/shard/engine"
 )
 
-func (m *mover) left() int { return m.source.Engine.ExportProgress().Remaining }
+func (m *mover) remaining() int { return m.source.Engine.ExportProgress().Remaining }
 
 // bounded moves a chunk and checks its size.
-func (m *mover) bounded(size int) bool {
+func (m *mover) boundedChunk(size int) bool {
 	m.t.Helper()
 	before := len(m.chunks)
 	moved := m.chunk(size)
@@ -27,7 +27,7 @@ func (m *mover) bounded(size int) bool {
 
 // A large value travels in parts while it changes: each call's work is bounded, and
 // little is left for the time after the seal.
-func TestBigValues(t *testing.T) {
+func TestMoveOfChangingLargeValue(t *testing.T) {
 	const many = 200_000
 	big := 50_000
 	at := func(i int) string { return fmt.Sprint("element ", i%(2*big)) }
@@ -92,14 +92,14 @@ func TestBigValues(t *testing.T) {
 			}
 			m.begin()
 			i := 0
-			for m.left() > 0 {
-				m.bounded(16 << 10)
+			for m.remaining() > 0 {
+				m.boundedChunk(16 << 10)
 				for range 3 {
 					m.do(c.change(m, i))
 					i++
 				}
 				if i > 100_000 {
-					t.Fatalf("the export does not come near its end: %d left", m.left())
+					t.Fatalf("the export does not come near its end: %d left", m.remaining())
 				}
 			}
 			if len(m.chunks) < 10 {
@@ -110,7 +110,7 @@ func TestBigValues(t *testing.T) {
 			if n := len(m.chunks) - before; n > c.sealed+1 {
 				t.Errorf("%d chunks after the seal", n)
 			}
-			m.same()
+			m.checkTargetEqualsSource()
 		})
 	}
 }
@@ -124,7 +124,7 @@ func pairs(name string, from, to int, f func(i int) []string) []string {
 }
 
 // same checks that the target has what the source was sealed with.
-func (m *mover) same() {
+func (m *mover) checkTargetEqualsSource() {
 	m.t.Helper()
 	want := m.reopenSource()
 	if got := dump(m.target); got != want {
@@ -134,9 +134,9 @@ func (m *mover) same() {
 
 // What is large and changes as a whole all the time waits for the seal, so that the
 // rest gets on, and is complete then.
-func TestHotBigValues(t *testing.T) {
+func TestMoveOfHotLargeValue(t *testing.T) {
 	long := strings.Repeat("l", 400_000)
-	turn := strings.NewReplacer("lll", "mmm", "mmm", "lll")
+	toggle := strings.NewReplacer("lll", "mmm", "mmm", "lll")
 	for name, c := range map[string]struct{ fill, change []string }{
 		"string":       {[]string{"SET", "big", long}, []string{"APPEND", "big", "x"}},
 		"replaced":     {[]string{"SET", "big", long}, []string{"SET", "big", strings.Repeat("x", 300_000)}},
@@ -149,24 +149,24 @@ func TestHotBigValues(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for _, rounds := range []int{3, 5, 7, 9, 11, 13, 15, 17, 200} {
 				m := newMover(t, 1)
-				m.setForms(1000, 64<<10)
+				m.setEncodingLimits(1000, 64<<10)
 				m.do(c.fill)
 				m.do([]string{"SET", "other", "1"})
 				m.begin()
 				for range rounds {
-					m.bounded(1000)
+					m.boundedChunk(1000)
 					for j, word := range c.change {
-						c.change[j] = turn.Replace(word)
+						c.change[j] = toggle.Replace(word)
 					}
 					m.do(c.change)
 				}
-				for m.bounded(1000) {
+				for m.boundedChunk(1000) {
 				}
-				if left := m.left(); left > 0 {
+				if left := m.remaining(); left > 0 {
 					t.Errorf("%d left", left)
 				}
 				m.finish()
-				m.same()
+				m.checkTargetEqualsSource()
 			}
 		})
 	}
@@ -201,13 +201,13 @@ func TestLongElementInterrupted(t *testing.T) {
 			m.chunk(1000)
 		}
 		m.finish()
-		m.same()
+		m.checkTargetEqualsSource()
 	}
 }
 
 // A SCAN and an HSCAN that begin at the source and end at the target meet whatever
 // was there all the time.
-func TestScanGoesOn(t *testing.T) {
+func TestScanCursorSurvivesMove(t *testing.T) {
 	m := newMover(t, 1)
 	for i := range 3000 {
 		m.do([]string{"SET", fmt.Sprint("key ", i), "v"})
@@ -261,7 +261,7 @@ func TestWatchedKeysCountAsChanged(t *testing.T) {
 }
 
 // After the move the source's data is freed bit by bit, and it can be filled again.
-func TestThereAndBack(t *testing.T) {
+func TestMoveAndMoveBack(t *testing.T) {
 	m := newMover(t, 3)
 	for range 300 {
 		m.change()
@@ -290,7 +290,7 @@ func TestThereAndBack(t *testing.T) {
 }
 
 // An aborted move leaves the source as it was, and nothing at the target.
-func TestAbort(t *testing.T) {
+func TestAbortedMove(t *testing.T) {
 	m := newMover(t, 4)
 	for range 100 {
 		m.change()
@@ -320,7 +320,7 @@ func TestAbort(t *testing.T) {
 	m.ended = false
 	m.begin()
 	m.finish()
-	m.same()
+	m.checkTargetEqualsSource()
 }
 
 // TestMoveOfLargeValues is TestMoveOfEverything for one large value, in small chunks.
@@ -393,20 +393,20 @@ func TestMoveOfLargeValues(t *testing.T) {
 					}
 					m.do(fill)
 				}
-				m.only = func() []string { return line(m) }
+				m.generator = func() []string { return line(m) }
 				m.begin()
 				for range 40 + m.rand.Intn(100) {
 					if m.source.DB = 0; m.rand.Intn(4) > 0 {
-						m.do(m.only())
+						m.do(m.generator())
 					} else {
 						m.inline()
 					}
 					for range m.rand.Intn(4) {
-						m.bounded(4000)
+						m.boundedChunk(4000)
 					}
 				}
 				m.finish()
-				m.same()
+				m.checkTargetEqualsSource()
 			}
 		})
 	}

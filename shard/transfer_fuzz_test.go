@@ -14,7 +14,7 @@ import (
 // sequence of operations in a right one. Nothing panics; what was taken without an
 // error can be read by every command.
 func FuzzImportChunk(f *testing.F) {
-	m := newMover(outside{f}, 2)
+	m := newMover(fuzzTB{f}, 2)
 	for range 400 {
 		m.change()
 	}
@@ -43,7 +43,7 @@ func FuzzImportChunk(f *testing.F) {
 	target := m.target
 	f.Fuzz(func(t *testing.T, b []byte, whole bool) {
 		e := engine.New(engine.Options{
-			Slots: slot.Count, Seed: 1, Handlers: handlers, Effects: quiet{}, Config: target.Config,
+			Slots: slot.Count, Seed: 1, Handlers: handlers, Effects: noEffects{}, Config: target.Config,
 		})
 		defer func() { e.KS.Close() }()
 		target.Engine = e
@@ -70,18 +70,18 @@ func FuzzImportChunk(f *testing.F) {
 			t.Fatal(err)
 		}
 		e.Open(2)
-		read(target)
+		readAll(target)
 	})
 }
 
 // outside lets a harness made before the fuzz target be used in it.
-type outside struct{ testing.TB }
+type fuzzTB struct{ testing.TB }
 
-func (outside) Helper()        {}
-func (outside) Cleanup(func()) {}
+func (fuzzTB) Helper()        {}
+func (fuzzTB) Cleanup(func()) {}
 
 // read runs commands that look at all there is.
-func read(h *enginetest.Harness) {
+func readAll(h *enginetest.Harness) {
 	_ = dump(h)
 	for db := range 3 {
 		h.DB = db

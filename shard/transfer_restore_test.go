@@ -13,15 +13,15 @@ import (
 )
 
 // heir is a shard that goes on with the data of another one, whose process has ended.
-type heir struct {
+type recoveredShard struct {
 	*enginetest.Harness
 	shadow *shadow.Shadow
 }
 
 // heirOf returns a shard with a copy of the data of m's source.
-func (m *mover) heirOf() *heir {
+func (m *mover) newRecoveredShard() *recoveredShard {
 	m.t.Helper()
-	h := &heir{shadow: shadow.New(shard.Makers(), func(how string) { m.t.Error(how) })}
+	h := &recoveredShard{shadow: shadow.New(shard.Makers(), func(how string) { m.t.Error(how) })}
 	h.Harness = enginetest.New(m.t, shard.Commands(), func(o *engine.Options) { o.Recorder = h.shadow })
 	*h.Config = *m.source.Config
 	h.Now = m.source.Now
@@ -39,12 +39,12 @@ func (m *mover) heirOf() *heir {
 }
 
 // prepare has a saga do something random at the source, and tells what must be kept of it.
-func (m *mover) prepare(id engine.SagaID, only func() []string) (p engine.Prepared) {
+func (m *mover) prepare(id engine.SagaID, generator func() []string) (p engine.Prepared) {
 	m.t.Helper()
 	t := &engine.Task{Saga: id, Attempt: 1, First: true, Proto: 2, Now: m.source.Now, Done: func(*engine.Task) {}}
 	m.source.DB = m.rand.Intn(3)
 	for range 1 + m.rand.Intn(5) {
-		info, args, key := m.resolve(only())
+		info, args, key := m.resolve(generator())
 		t.Steps = append(t.Steps, engine.SagaStep{Cmd: info, DB: m.source.DB, Key: key, Args: args})
 	}
 	changes := keyspace.NewRecorder(m.source.Engine.KS)
@@ -64,7 +64,7 @@ func TestRestoredBranch(t *testing.T) {
 	for seed := range uint64(10) {
 		m := newMover(t, seed)
 		if seed%3 == 0 {
-			m.setForms(100_000, 64<<10)
+			m.setEncodingLimits(100_000, 64<<10)
 		}
 		for range 100 {
 			m.change()
@@ -72,9 +72,9 @@ func TestRestoredBranch(t *testing.T) {
 		for len(m.live) > 0 {
 			m.endSaga(0)
 		}
-		h := m.heirOf()
+		h := m.newRecoveredShard()
 		for id := engine.SagaID(1000); id < 1015 && !t.Failed(); id++ {
-			h.comesBack(m, id)
+			h.checkRestore(m, id)
 		}
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
@@ -83,7 +83,7 @@ func TestRestoredBranch(t *testing.T) {
 }
 
 // any is a random command on a key, or rarely on all.
-func (m *mover) any() []string {
+func (m *mover) anyCommand() []string {
 	switch m.rand.Intn(60) {
 	case 0:
 		return []string{m.pick("~flushdb", "~flushall")}
@@ -94,9 +94,9 @@ func (m *mover) any() []string {
 }
 
 // comesBack has a saga do something at the source, gives it back to h, and ends it at both.
-func (h *heir) comesBack(m *mover, id engine.SagaID) {
+func (h *recoveredShard) checkRestore(m *mover, id engine.SagaID) {
 	m.t.Helper()
-	p := m.prepare(id, m.any)
+	p := m.prepare(id, m.anyCommand)
 	if err := p.Restore(h.Engine, shard.Makers()); err != nil {
 		m.t.Fatal(err)
 	}

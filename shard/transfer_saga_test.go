@@ -35,9 +35,9 @@ func (m *mover) copied() *keyspace.Keyspace {
 }
 
 // calm is a random command that gives no key an expiry.
-func (m *mover) calm() []string {
-	m.only = nil
-	defer func() { m.only = m.calm }()
+func (m *mover) commandWithoutExpiry() []string {
+	m.generator = nil
+	defer func() { m.generator = m.commandWithoutExpiry }()
 	for {
 		if line := m.line(); line[0] != "PEXPIRE" && !slices.Contains(line, "PX") {
 			return line
@@ -64,11 +64,11 @@ func (m *mover) drain() {
 
 // TestCopyHasNothingOfRunningSagas: what these have changed may be undone, and nothing tells
 // a copy of it.
-func TestCopyHasNothingOfRunningSagas(t *testing.T) {
+func TestSnapshotExcludesUncommittedChanges(t *testing.T) {
 	running := 0
 	for seed := range uint64(30) {
 		m := newMover(t, seed)
-		m.only = m.calm
+		m.generator = m.commandWithoutExpiry
 		for range 60 {
 			m.change()
 		}
@@ -97,12 +97,12 @@ func TestCopyHasNothingOfRunningSagas(t *testing.T) {
 
 // TestLogGoesOnFromACopy: once a walk has nothing left, its copy is what the records of the
 // node's log that come from then on are for.
-func TestLogGoesOnFromACopy(t *testing.T) {
+func TestLogContinuesFromSnapshot(t *testing.T) {
 	running := 0
 	for seed := range uint64(20) {
 		log := changelog.New()
 		m := newMover(t, seed, func(o *engine.Options) { o.Changes = log.Shard(0) })
-		m.only = m.calm
+		m.generator = m.commandWithoutExpiry
 		m.begin()
 		for range 200 {
 			m.change()
@@ -138,7 +138,7 @@ func TestLogGoesOnFromACopy(t *testing.T) {
 }
 
 // TestWalkUnderSagas: a walk comes to its end though a saga always holds each of its keys.
-func TestWalkUnderSagas(t *testing.T) {
+func TestScanFinishesUnderConstantLocks(t *testing.T) {
 	m := newMover(t, 1)
 	keys := []string{"a", "b", "big"}
 	m.do(pairs("HSET", 0, 20_000, func(i int) []string { return []string{fmt.Sprint("f", i), "value"} }))
@@ -154,7 +154,7 @@ func TestWalkUnderSagas(t *testing.T) {
 	}
 	begin()
 	m.begin()
-	for n := 0; m.left() > 0; n++ {
+	for n := 0; m.remaining() > 0; n++ {
 		if n > 100 {
 			t.Fatalf("it does not come to its end: %+v", m.source.Engine.ExportProgress())
 		}

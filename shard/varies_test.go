@@ -10,25 +10,25 @@ import (
 
 // TestVaryingCommandsSaySo: a script's commands run on a copy of its keys only if they come to
 // the same there.
-func TestVaryingCommandsSaySo(t *testing.T) {
+func TestNondeterministicCommandsAreFlagged(t *testing.T) {
 	remaining := []string{"ttl", "pttl"} // which a copy has too
 	for _, c := range shard.Commands() {
-		for _, row := range slices.Concat(c.Spec.Subs, []*command.Spec{c.Spec}) {
-			if slices.Contains(row.Tips, "nondeterministic_output") && row.Flags&command.Nondeterministic == 0 && !slices.Contains(remaining, row.Name) {
-				t.Errorf("%s: its output is not deterministic, so its row needs the flag Varies", row.Name)
+		for _, spec := range slices.Concat(c.Spec.Subs, []*command.Spec{c.Spec}) {
+			if slices.Contains(spec.Tips, "nondeterministic_output") && spec.Flags&command.Nondeterministic == 0 && !slices.Contains(remaining, spec.Name) {
+				t.Errorf("%s: its output is not deterministic, so its row needs the flag Varies", spec.Name)
 			}
 		}
 	}
 }
 
-func TestNamesTime(t *testing.T) {
-	rows := map[string]*command.Spec{}
+func TestHasAbsoluteTime(t *testing.T) {
+	specs := map[string]*command.Spec{}
 	for _, c := range shard.Commands() {
-		rows[c.Spec.Name] = c.Spec
+		specs[c.Spec.Name] = c.Spec
 	}
 	for _, c := range []struct {
-		words []string
-		want  bool
+		args []string
+		want bool
 	}{
 		{[]string{"set", "k", "v", "ex", "9"}, false},
 		{[]string{"set", "k", "v", "exAt", "9"}, true},
@@ -37,12 +37,12 @@ func TestNamesTime(t *testing.T) {
 		{[]string{"expireat", "k", "9"}, true},
 		{[]string{"expire", "k", "9"}, false},
 	} {
-		words := [][]byte{}
-		for _, w := range c.words {
-			words = append(words, []byte(w))
+		args := [][]byte{}
+		for _, w := range c.args {
+			args = append(args, []byte(w))
 		}
-		if got := command.HasAbsoluteTime(rows[c.words[0]].Args, words); got != c.want {
-			t.Errorf("%v: %v", c.words, got)
+		if got := command.HasAbsoluteTime(specs[c.args[0]].Args, args); got != c.want {
+			t.Errorf("%v: %v", c.args, got)
 		}
 	}
 }

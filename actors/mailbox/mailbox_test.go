@@ -70,7 +70,7 @@ func acquire(t testing.TB, l *mailbox.Mailbox) {
 	eventually(t, l.TryLock)
 }
 
-func TestLeaseKeepsOthersOut(t *testing.T) {
+func TestLockIsExclusive(t *testing.T) {
 	c := &counting{}
 	system, pid, l := spawn(t, c)
 	acquire(t, l)
@@ -94,7 +94,7 @@ func TestLeaseKeepsOthersOut(t *testing.T) {
 	}
 }
 
-func TestLeaseIsNotTakenBeforeWhatWaits(t *testing.T) {
+func TestTryLockDoesNotOvertakeQueue(t *testing.T) {
 	c := &counting{}
 	system, pid, l := spawn(t, c)
 	for range 200 {
@@ -110,7 +110,7 @@ func TestLeaseIsNotTakenBeforeWhatWaits(t *testing.T) {
 	}
 }
 
-func TestManyOwnersAndPosters(t *testing.T) {
+func TestConcurrentLockAndPost(t *testing.T) {
 	c := &counting{}
 	system, pid, l := spawn(t, c)
 	const workers, each = 8, 2000
@@ -145,7 +145,7 @@ func TestManyOwnersAndPosters(t *testing.T) {
 	}
 }
 
-func TestPanicEscalatesAndTheActorComesBack(t *testing.T) {
+func TestPanicRestartsActor(t *testing.T) {
 	c := &counting{}
 	system, pid, l := spawn(t, c)
 	acquire(t, l)

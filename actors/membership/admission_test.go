@@ -11,15 +11,15 @@ import (
 func TestClustersNeverMerge(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
-	var said logs
+	var output logs
 	with := func(name, cluster, clusterID string) *Membership {
 		c := config(t, base, name)
-		c.Cluster, c.ClusterID, c.Logger = cluster, clusterID, said.logger()
+		c.Cluster, c.ClusterID, c.Logger = cluster, clusterID, output.logger()
 		return start(t, c)
 	}
 	one, two := with("a", "blue", id("1")), with("b", "blue", id("2"))
 	other := with("c", "red", "")
-	refuses := func(from, to *Membership, words ...string) {
+	refuses := func(from, to *Membership, phrases ...string) {
 		t.Helper()
 		before := to.Stats().Refused
 		err := from.Join([]string{to.addr()})
@@ -27,9 +27,9 @@ func TestClustersNeverMerge(t *testing.T) {
 		if !errors.As(err, &refusal) {
 			t.Fatalf("%s joins %s: %v", from.conf.Name, to.conf.Name, err)
 		}
-		for _, word := range words {
-			if !strings.Contains(err.Error(), word) {
-				t.Errorf("%q does not say %q", err, word)
+		for _, phrase := range phrases {
+			if !strings.Contains(err.Error(), phrase) {
+				t.Errorf("%q does not say %q", err, phrase)
 			}
 		}
 		eventually(t, "the other side refuses as well", func() bool { return to.Stats().Refused > before })
@@ -39,7 +39,7 @@ func TestClustersNeverMerge(t *testing.T) {
 	// A node without a cluster takes part in one, and then in no other.
 	joiner := with("d", "blue", "")
 	join(t, joiner, one)
-	until(t, one, "d", alive(joiner))
+	awaitView(t, one, "d", alive(joiner))
 	refuses(joiner, two, id("1"), id("2"))
 	if err := joiner.SetClusterID(id("2")); err == nil {
 		t.Error("a node with members of one cluster became one of another")
@@ -60,7 +60,7 @@ func TestClustersNeverMerge(t *testing.T) {
 			t.Errorf("%s knows %d members", m.conf.Name, n)
 		}
 	}
-	if !strings.Contains(said.String(), "two clusters never merge") {
+	if !strings.Contains(output.String(), "two clusters never merge") {
 		t.Error("the log does not say why nodes were refused")
 	}
 }
@@ -98,14 +98,14 @@ func TestSecretMismatch(t *testing.T) {
 	base := freeBase(t)
 	with := func(name string) (*Membership, *logs) {
 		c := config(t, base, name)
-		said := &logs{}
-		c.Secret, c.Logger = newSecret(t), said.logger()
-		return start(t, c), said
+		output := &logs{}
+		c.Secret, c.Logger = newSecret(t), output.logger()
+		return start(t, c), output
 	}
 	member, logged := with("a")
-	stranger, _ := with("b")
-	err := stranger.Join([]string{member.addr()})
-	if !errors.Is(err, auth.ErrMismatch) || !strings.Contains(err.Error(), stranger.conf.Secret.String()) {
+	outsider, _ := with("b")
+	err := outsider.Join([]string{member.addr()})
+	if !errors.Is(err, auth.ErrMismatch) || !strings.Contains(err.Error(), outsider.conf.Secret.String()) {
 		t.Errorf("got %v, want a mismatch that names the file", err)
 	}
 	eventually(t, "the member logs its file", func() bool {

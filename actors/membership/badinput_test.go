@@ -53,7 +53,7 @@ func (p *tap) relayPackets(udp net.PacketConn) {
 		if err != nil {
 			return
 		}
-		p.keep(&p.packets, buf[:n])
+		p.record(&p.packets, buf[:n])
 		_, _ = udp.WriteTo(buf[:n], to)
 	}
 }
@@ -79,7 +79,7 @@ func (p *tap) relayStreams(tcp net.Listener) {
 					all = append(all, buf[:n]...)
 					_, _ = out.Write(buf[:n])
 					if err != nil {
-						p.keep(&p.streams, all)
+						p.record(&p.streams, all)
 						return
 					}
 				}
@@ -89,7 +89,7 @@ func (p *tap) relayStreams(tcp net.Listener) {
 	}
 }
 
-func (p *tap) keep(where *[][]byte, b []byte) {
+func (p *tap) record(where *[][]byte, b []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(*where) < 200 {
@@ -109,19 +109,19 @@ func (p *tap) seen() (packets, streams [][]byte) {
 func TestBadInput(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
-	said := &logs{}
+	output := &logs{}
 	c := config(t, base, "a")
-	c.Logger = said.logger()
+	c.Logger = output.logger()
 	a := start(t, c)
 	// b is known to a by the tap's address, so what a tells it goes by there.
 	c = config(t, base, "b")
-	c.Logger, c.Port, c.Advertise = said.logger(), base+1, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+2))
+	c.Logger, c.Port, c.Advertise = output.logger(), base+1, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+2))
 	tap := newTap(t, base+2, net.JoinHostPort("127.0.0.1", strconv.Itoa(base+1)))
 	b := start(t, c)
 	if err := a.Join([]string{net.JoinHostPort("127.0.0.1", strconv.Itoa(tap.port))}); err != nil {
 		t.Fatal(err)
 	}
-	until(t, a, "b", alive(b))
+	awaitView(t, a, "b", alive(b))
 	eventually(t, "packets and streams go by", func() bool {
 		packets, streams := tap.seen()
 		return len(packets) > 5 && len(streams) > 0
@@ -131,17 +131,17 @@ func TestBadInput(t *testing.T) {
 	sendBad(t, b.conf.Port, packets, streams, *badPackets/2)
 	// A machine that has no time for the receiver loses most of a flood: then more
 	// is sent.
-	for end := time.Now().Add(patience); b.Stats().BadInput < uint64(*badPackets)/20; {
+	for end := time.Now().Add(testTimeout); b.Stats().BadInput < uint64(*badPackets)/20; {
 		if time.Now().After(end) {
 			t.Errorf("%d bad packets were counted", b.Stats().BadInput)
 			break
 		}
 		sendBad(t, b.conf.Port, packets, streams, *badPackets/20)
 	}
-	until(t, a, "b", alive(b))
-	until(t, b, "a", alive(a))
-	if n, most := strings.Count(said.String(), "level=WARN"), 2+int(time.Since(begun)/warnInterval); n > most {
-		t.Errorf("%d warnings in %v:\n%s", n, time.Since(begun), said)
+	awaitView(t, a, "b", alive(b))
+	awaitView(t, b, "a", alive(a))
+	if n, most := strings.Count(output.String(), "level=WARN"), 2+int(time.Since(begun)/warnInterval); n > most {
+		t.Errorf("%d warnings in %v:\n%s", n, time.Since(begun), output)
 	}
 }
 
@@ -157,7 +157,7 @@ func sendBad(t *testing.T, port int, packets, streams [][]byte, count int) {
 	r := rand.New(rand.NewPCG(1, uint64(port)))
 	for i := range count {
 		if i%50 != 0 {
-			_, _ = udp.Write(spoil(r, packets))
+			_, _ = udp.Write(corrupt(r, packets))
 			if i%200 == 1 {
 				time.Sleep(time.Millisecond) // the socket's buffer is finite
 			}
@@ -167,16 +167,16 @@ func sendBad(t *testing.T, port int, packets, streams [][]byte, count int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, _ = tcp.Write(spoil(r, streams))
+		_, _ = tcp.Write(corrupt(r, streams))
 		_ = tcp.(*net.TCPConn).CloseWrite()
-		_ = tcp.SetReadDeadline(time.Now().Add(patience))
+		_ = tcp.SetReadDeadline(time.Now().Add(testTimeout))
 		_, _ = io.Copy(io.Discard, tcp)
 		_ = tcp.Close()
 	}
 }
 
 // spoil returns random bytes, or one of the real ones as it was or worse.
-func spoil(r *rand.Rand, from [][]byte) []byte {
+func corrupt(r *rand.Rand, from [][]byte) []byte {
 	random := func(n int) []byte {
 		b := make([]byte, n)
 		for i := range b {

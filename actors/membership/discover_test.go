@@ -31,7 +31,7 @@ func discover(ctx context.Context, m *Membership) discovery {
 }
 
 // TestStartedAtOnce: nodes started in the same instant are one cluster.
-func TestStartedAtOnce(t *testing.T) {
+func TestSimultaneousStartFormsOneCluster(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	const nodes = 5
@@ -52,13 +52,13 @@ func TestStartedAtOnce(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	founders := 0
+	bootstrapped := 0
 	for _, d := range results {
 		if d.err != nil {
 			t.Fatal(d.err)
 		}
 		if d.bootstrap {
-			founders++
+			bootstrapped++
 			if d.m.port != base {
 				t.Errorf("port %d founded the cluster", d.m.port)
 			}
@@ -66,8 +66,8 @@ func TestStartedAtOnce(t *testing.T) {
 			t.Errorf("%s found nobody", d.m.conf.Name)
 		}
 	}
-	if founders != 1 {
-		t.Errorf("%d founders", founders)
+	if bootstrapped != 1 {
+		t.Errorf("%d founders", bootstrapped)
 	}
 	for _, d := range results {
 		eventually(t, "all know all", func() bool { return len(d.m.alivePeers()) == nodes-1 })
@@ -105,7 +105,7 @@ func TestDiscoveryPorts(t *testing.T) {
 
 // TestStrangersDoNotCount: below are a program that says nothing, one that talks
 // nonsense, a node of another cluster, one with another key and one to be alone.
-func TestStrangersDoNotCount(t *testing.T) {
+func TestDiscoveryIgnoresForeignListeners(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	silent, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(base)))
@@ -162,7 +162,7 @@ func TestStrangersDoNotCount(t *testing.T) {
 
 // TestPortsForOtherThings: the nodes' ports for actors are among those for gossip;
 // asking there would take Timing.Patience.
-func TestPortsForOtherThings(t *testing.T) {
+func TestDiscoverySkipsMembersOtherPorts(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	with := func(name string, actors int) *Membership {
@@ -190,7 +190,7 @@ func TestPortsForOtherThings(t *testing.T) {
 }
 
 // TestFounderDies: who waits for a node that goes away founds the cluster itself.
-func TestFounderDies(t *testing.T) {
+func TestBootstrapNodeDies(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	low, high := start(t, config(t, base, "low")), start(t, config(t, base, "high"))
@@ -207,23 +207,23 @@ func TestFounderDies(t *testing.T) {
 
 // TestNobodyGetsBelowAFounder: the ports below a founder are held until there is a
 // cluster, so that one that starts then waits for it.
-func TestNobodyGetsBelowAFounder(t *testing.T) {
+func TestBootstrapReservesLowerPorts(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	c := config(t, base, "founder")
 	c.Port = base + 3
-	founder := start(t, c)
-	if _, bootstrap, err := founder.Discover(t.Context()); err != nil || !bootstrap {
+	first := start(t, c)
+	if _, bootstrap, err := first.Discover(t.Context()); err != nil || !bootstrap {
 		t.Fatal(bootstrap, err)
 	}
 	next := start(t, config(t, base, "next"))
 	if next.port != base+4 {
-		t.Errorf("port %d was taken, the founder has %d", next.port, founder.port)
+		t.Errorf("port %d was taken, the founder has %d", next.port, first.port)
 	}
 	found := make(chan discovery, 1)
 	go func() { found <- discover(t.Context(), next) }()
 	time.Sleep(300 * time.Millisecond)
-	if err := founder.SetClusterID(id("f")); err != nil {
+	if err := first.SetClusterID(id("f")); err != nil {
 		t.Fatal(err)
 	}
 	if d := <-found; d.err != nil || d.bootstrap || len(d.addrs) != 1 {

@@ -10,11 +10,11 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-func TestReporter(t *testing.T) {
-	said := &logs{}
+func TestLogAdapter(t *testing.T) {
+	output := &logs{}
 	at := time.Unix(1000, 0)
-	r := &logAdapter{logger: said.logger(), now: func() time.Time { return at }}
-	lines := func() int { return strings.Count(said.String(), "\n") }
+	r := &logAdapter{logger: output.logger(), now: func() time.Time { return at }}
+	lines := func() int { return strings.Count(output.String(), "\n") }
 	write := func(line string) {
 		if n, err := r.Write([]byte(line + "\n")); n != len(line)+1 || err != nil {
 			t.Errorf("%d, %v", n, err)
@@ -26,7 +26,7 @@ func TestReporter(t *testing.T) {
 	write("no level")
 	write("[no end")
 	if lines() != 0 || r.badInputs.Load() != 0 {
-		t.Errorf("logged for an operator: %s", said)
+		t.Errorf("logged for an operator: %s", output)
 	}
 	for range 1000 {
 		write("[ERR] memberlist: msg type (77) not supported from=1.2.3.4:5")
@@ -36,8 +36,8 @@ func TestReporter(t *testing.T) {
 	}
 	at = at.Add(warnInterval)
 	write("[ERR] memberlist: Decrypt packet failed: " + strings.Repeat("x", 5000))
-	if lines() != 2 || !strings.Contains(said.String(), "more_since_last=999") || len(said.String()) > 2000 {
-		t.Errorf("%s", said)
+	if lines() != 2 || !strings.Contains(output.String(), "more_since_last=999") || len(output.String()) > 2000 {
+		t.Errorf("%s", output)
 	}
 }
 
@@ -96,14 +96,14 @@ func TestConfig(t *testing.T) {
 	if _, err := good.withDefaults(); err != nil {
 		t.Fatal(err)
 	}
-	for what, spoil := range map[string]func(*Config){
+	for what, invalidate := range map[string]func(*Config){
 		"name": func(c *Config) { c.Name = "a/b" }, "cluster": func(c *Config) { c.Cluster = "" }, "zone": func(c *Config) { c.Zone = " " },
 		"identity": func(c *Config) { c.ID = "1" }, "cluster's identity": func(c *Config) { c.ClusterID = "1" },
 		"port":    func(c *Config) { c.Port = 70000 },
 		"address": func(c *Config) { c.Bind = "no.such.host.invalid" },
 	} {
 		c := good
-		spoil(&c)
+		invalidate(&c)
 		if _, err := c.withDefaults(); err == nil {
 			t.Errorf("a bad %s is taken", what)
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/troupedb/troupe/actors/auth"
 )
 
-const patience = 20 * time.Second // for what takes a second or two
+const testTimeout = 20 * time.Second // for what takes a second or two
 
 func id(c string) string { return strings.Repeat(c, hexIDLength)[:hexIDLength] }
 
@@ -76,9 +76,9 @@ func join(t *testing.T, m *Membership, to ...*Membership) {
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); !holds(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", patience, what)
+			t.Fatalf("not within %v: %s", testTimeout, what)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func sees(m *Membership, name string) string {
 	return ""
 }
 
-func until(t *testing.T, m *Membership, name, want string) {
+func awaitView(t *testing.T, m *Membership, name, want string) {
 	t.Helper()
 	var got string
 	defer func() {
@@ -139,7 +139,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	var mu sync.Mutex
-	var told []string
+	var lists []string
 	c := config(t, base, "a")
 	c.ClusterID = id("c")
 	c.OnChange = func(list []Member) {
@@ -149,13 +149,13 @@ func TestMembersFailAndLeave(t *testing.T) {
 		for _, m := range list {
 			line = append(line, m.Name+" "+m.Status.String())
 		}
-		told = append(told, strings.Join(line, ", "))
+		lists = append(lists, strings.Join(line, ", "))
 	}
 	a := start(t, c)
 	eventually(t, "the first list is told", func() bool { // lists that follow quickly are told as one
 		mu.Lock()
 		defer mu.Unlock()
-		return len(told) > 0
+		return len(lists) > 0
 	})
 	c.OnChange = nil
 	var others []*Membership
@@ -168,7 +168,7 @@ func TestMembersFailAndLeave(t *testing.T) {
 	b, d := others[0], others[1]
 	for _, m := range []*Membership{a, b, d} {
 		for _, other := range []*Membership{a, b, d} {
-			until(t, m, other.conf.Name, alive(other))
+			awaitView(t, m, other.conf.Name, alive(other))
 		}
 	}
 	want := Member{Name: "b", ID: id("62"), Addr: "127.0.0.1", GossipPort: b.port, ActorPort: 7950, PeerPort: 7960,
@@ -179,8 +179,8 @@ func TestMembersFailAndLeave(t *testing.T) {
 	if err := b.Shutdown(); err != nil {
 		t.Fatal(err)
 	}
-	until(t, a, "b", failed(b))
-	until(t, d, "b", failed(b))
+	awaitView(t, a, "b", failed(b))
+	awaitView(t, d, "b", failed(b))
 	if err := d.Leave(); err != nil {
 		t.Fatal(err)
 	}
@@ -188,57 +188,57 @@ func TestMembersFailAndLeave(t *testing.T) {
 	eventually(t, "the last list is told", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
-		return told[len(told)-1] == "a alive, b failed, c left"
+		return lists[len(lists)-1] == "a alive, b failed, c left"
 	})
 	mu.Lock()
 	defer mu.Unlock()
-	if told[0] != "a alive" {
-		t.Errorf("first told %q", told[0])
+	if lists[0] != "a alive" {
+		t.Errorf("first told %q", lists[0])
 	}
-	for i := 1; i < len(told); i++ {
-		if told[i] == told[i-1] && i > 3 {
-			t.Errorf("told twice: %q", told[i])
+	for i := 1; i < len(lists); i++ {
+		if lists[i] == lists[i-1] && i > 3 {
+			t.Errorf("told twice: %q", lists[i])
 		}
 	}
 }
 
 // TestComesBack: a process that is started anew is taken back at once, at its old
 // address or another, before or after it was seen to fail, or after it has left.
-func TestComesBack(t *testing.T) {
+func TestRejoin(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	a, b := start(t, config(t, base, "a")), start(t, config(t, base, "b"))
 	join(t, b, a)
 	c := config(t, base, "c")
-	life := func(port int, end func(*Membership)) *Membership {
+	run := func(port int, end func(*Membership)) *Membership {
 		c.Incarnation, c.Port = c.Incarnation+1, port
 		m := start(t, c)
 		join(t, m, a)
-		until(t, a, "c", alive(m))
-		until(t, b, "c", alive(m))
-		until(t, m, "b", alive(b))
+		awaitView(t, a, "c", alive(m))
+		awaitView(t, b, "c", alive(m))
+		awaitView(t, m, "b", alive(b))
 		if end != nil {
 			end(m)
 		}
 		return m
 	}
 	down := func(m *Membership) { _ = m.Shutdown() }
-	one := life(base+5, down)
-	two := life(base+5, down) // at once, in place
-	until(t, a, "c", failed(two))
-	until(t, b, "c", failed(two))
-	three := life(base+6, down) // after its failure, elsewhere
-	four := life(base+7, down)  // at once, elsewhere: nobody knows yet that three is gone
-	until(t, a, "c", failed(four))
-	life(base+7, func(m *Membership) { _ = m.Leave(); _ = m.Shutdown() })
-	until(t, a, "c", fmt.Sprintf("left %d at %s", c.Incarnation, four.addr()))
-	life(base+5, nil)
+	one := run(base+5, down)
+	two := run(base+5, down) // at once, in place
+	awaitView(t, a, "c", failed(two))
+	awaitView(t, b, "c", failed(two))
+	three := run(base+6, down) // after its failure, elsewhere
+	four := run(base+7, down)  // at once, elsewhere: nobody knows yet that three is gone
+	awaitView(t, a, "c", failed(four))
+	run(base+7, func(m *Membership) { _ = m.Leave(); _ = m.Shutdown() })
+	awaitView(t, a, "c", fmt.Sprintf("left %d at %s", c.Incarnation, four.addr()))
+	run(base+5, nil)
 	_, _ = one, three
 }
 
 // TestComesBackAfterReap: serf has forgotten the member, and it knows nobody; the
 // address in the catalog brings it back.
-func TestComesBackAfterReap(t *testing.T) {
+func TestRejoinAfterReap(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	c := config(t, base, "a")
@@ -247,19 +247,19 @@ func TestComesBackAfterReap(t *testing.T) {
 	c.Name, c.ID = "b", id("b")
 	b := start(t, c)
 	join(t, b, a)
-	until(t, a, "b", alive(b))
+	awaitView(t, a, "b", alive(b))
 	_ = b.Shutdown()
 	eventually(t, "b is forgotten", func() bool { return sees(a, "b") == "" })
 	a.SetKnownAddrs(func() []string { return []string{"no.such.host.invalid:1", b.addr()} })
 	c.Incarnation, c.Port = 2, b.port
 	back := start(t, c)
-	until(t, a, "b", alive(back))
-	until(t, back, "a", alive(a))
+	awaitView(t, a, "b", alive(back))
+	awaitView(t, back, "a", alive(a))
 }
 
 // TestRemembered: within serf's memory the address that failed is called, though
 // nobody gave it.
-func TestRemembered(t *testing.T) {
+func TestFailedAddressIsRetried(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	a := start(t, config(t, base, "a"))
@@ -267,25 +267,25 @@ func TestRemembered(t *testing.T) {
 	b := start(t, c)
 	join(t, b, a)
 	_ = b.Shutdown()
-	until(t, a, "b", failed(b))
+	awaitView(t, a, "b", failed(b))
 	c.Incarnation, c.Port = 2, b.port
 	back := start(t, c)
-	until(t, a, "b", alive(back))
+	awaitView(t, a, "b", alive(back))
 }
 
 // TestNamesake: who comes second with a name is not listed, the first stays, and the
 // second's log says why. Neither is stopped.
-func TestNamesake(t *testing.T) {
+func TestNameConflict(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	a, first := start(t, config(t, base, "a")), start(t, config(t, base, "b"))
 	join(t, first, a)
-	until(t, a, "b", alive(first))
-	c, said := config(t, base, "b"), &logs{}
-	c.ID, c.Logger = id("e"), said.logger()
+	awaitView(t, a, "b", alive(first))
+	c, output := config(t, base, "b"), &logs{}
+	c.ID, c.Logger = id("e"), output.logger()
 	second := start(t, c)
 	join(t, second, a)
-	eventually(t, "the log says so", func() bool { return strings.Contains(said.String(), "a name is one node's") })
+	eventually(t, "the log says so", func() bool { return strings.Contains(output.String(), "a name is one node's") })
 	for range 10 {
 		if got := sees(a, "b"); got != alive(first) {
 			t.Fatalf("a sees b as %s", got)
@@ -293,18 +293,18 @@ func TestNamesake(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 	}
 	_ = first.Shutdown()
-	until(t, a, "b", alive(second)) // it presents itself for a while
+	awaitView(t, a, "b", alive(second)) // it presents itself for a while
 }
 
-func TestJoinAnswers(t *testing.T) {
+func TestJoinErrors(t *testing.T) {
 	t.Parallel()
 	base := freeBase(t)
 	a := start(t, config(t, base, "a"))
 	if err := a.Join([]string{a.addr()}); !errors.Is(err, ErrSelf) {
 		t.Errorf("joining itself: %v", err)
 	}
-	nobody := net.JoinHostPort("127.0.0.1", strconv.Itoa(base+7))
-	if err := a.Join([]string{nobody}); !errors.Is(err, ErrNoNode) {
+	closedPort := net.JoinHostPort("127.0.0.1", strconv.Itoa(base+7))
+	if err := a.Join([]string{closedPort}); !errors.Is(err, ErrNoNode) {
 		t.Errorf("joining nobody: %v", err)
 	}
 	for _, addr := range []string{"", "host:port", "127.0.0.1:0", "127.0.0.1:70000"} {
@@ -313,7 +313,7 @@ func TestJoinAnswers(t *testing.T) {
 		}
 	}
 	b := start(t, config(t, base, "b"))
-	if err := b.Join([]string{"127.0.0.1:70000", nobody, b.addr(), a.addr()}); err != nil {
+	if err := b.Join([]string{"127.0.0.1:70000", closedPort, b.addr(), a.addr()}); err != nil {
 		t.Errorf("one of four answers: %v", err)
 	}
 	_, err := Start(func() Config { c := config(t, base, "c"); c.Port = a.port; return c }())
@@ -339,7 +339,7 @@ func TestJoinLoopWaits(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	until(t, b, "a", alive(a))
+	awaitView(t, b, "a", alive(a))
 	cancel()
 	if err := a.JoinLoop(ctx, []string{"127.0.0.1:1"}); !errors.Is(err, context.Canceled) || !errors.Is(err, ErrNoNode) {
 		t.Errorf("a loop called off: %v", err)

@@ -52,7 +52,7 @@ func TestPause(t *testing.T) {
 	}
 	defer func() { _ = child.Process.Kill(); _ = child.Wait() }()
 	running := fmt.Sprint("alive 1 at 127.0.0.1:", base+1)
-	until(t, a, "child", running)
+	awaitView(t, a, "child", running)
 	begun := time.Now()
 	_ = child.Process.Signal(syscall.SIGSTOP)
 	time.Sleep(400 * time.Millisecond)
@@ -63,7 +63,7 @@ func TestPause(t *testing.T) {
 		t.Errorf("taken for dead after %v", took)
 	}
 	_ = child.Process.Signal(syscall.SIGSTOP)
-	until(t, a, "child", fmt.Sprint("failed 1 at 127.0.0.1:", base+1))
+	awaitView(t, a, "child", fmt.Sprint("failed 1 at 127.0.0.1:", base+1))
 	_ = child.Process.Signal(syscall.SIGCONT)
-	until(t, a, "child", running)
+	awaitView(t, a, "child", running)
 }

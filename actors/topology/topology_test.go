@@ -6,7 +6,7 @@ import (
 )
 
 // Every slot has one shard; the shards' ranges are contiguous, equal, and cover all.
-func TestEven(t *testing.T) {
+func TestEvenSlots(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 7, 16, 1000, 1024, SlotCount - 1, SlotCount} {
 		s := EvenSlots(n)
 		if s.Shards() != n {
@@ -61,7 +61,7 @@ func TestMembers(t *testing.T) {
 }
 
 // TestSurvives: a member's data is at another one while a process that is up has a copy of all of it.
-func TestSurvives(t *testing.T) {
+func TestCanFailOver(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(d *Topology)
@@ -93,7 +93,7 @@ func TestSurvives(t *testing.T) {
 	}
 }
 
-func TestSingle(t *testing.T) {
+func TestSingleNode(t *testing.T) {
 	d := SingleNode(EvenSlots(5))
 	if d.LocalMember() == nil || len(d.Assignments) != 5 || d.ClusterID != "" {
 		t.Errorf("alone: %+v", d)

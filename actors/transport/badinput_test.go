@@ -30,16 +30,16 @@ func connect(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // throw authenticates, writes bytes to a port and reads until the other side is through with them.
-func throw(t testing.TB, addr string, b []byte) {
+func sendRaw(t testing.TB, addr string, b []byte) {
 	t.Helper()
 	c, err := connect(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	throwAt(c, b)
+	sendRawOn(c, b)
 }
 
-func throwAt(c net.Conn, b []byte) {
+func sendRawOn(c net.Conn, b []byte) {
 	defer c.Close()
 	if _, err := c.Write(b); err != nil {
 		return
@@ -52,7 +52,7 @@ func throwAt(c net.Conn, b []byte) {
 }
 
 // unharmed checks that a node has not panicked and still serves its peers.
-func unharmed(t testing.TB, n, peer *node) {
+func checkHealthy(t testing.TB, n, peer *node) {
 	t.Helper()
 	peer.echo(t, n.Addr())
 	n.echo(t, peer.Addr())
@@ -87,10 +87,10 @@ func TestRandomBytes(t *testing.T) {
 		case 2:
 			junk = append([]byte(preface+"\x00\x00\x00\x04\x00\x00\x00\x00\x00"), junk...)
 		}
-		throw(t, b.Addr(), junk)
+		sendRaw(t, b.Addr(), junk)
 	}
 	eventually(t, "all of it is counted", func() bool { return b.Refused() >= count })
-	unharmed(t, b, a)
+	checkHealthy(t, b, a)
 }
 
 // TestRecordedBytes plays what a peer has sent to the port again: whole, cut, and
@@ -103,35 +103,35 @@ func TestRecordedBytes(t *testing.T) {
 		b.note(t)
 	}
 	p.mu.Lock()
-	said := bytes.Clone(p.said[0])
+	recorded := bytes.Clone(p.recorded[0])
 	p.mu.Unlock()
 	for i := range uint64(3) {
 		again, err := connect(t.Context(), b.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := again.Write(said); err != nil {
+		if _, err := again.Write(recorded); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "copies are refused", func() bool { return b.Refused() >= 5*(i+1) })
 		again.Close()
 	}
-	for cut := 1; cut < len(said); cut += 7 {
-		throw(t, b.Addr(), said[:cut])
+	for cut := 1; cut < len(recorded); cut += 7 {
+		sendRaw(t, b.Addr(), recorded[:cut])
 	}
 	if len(b.notes) != 0 {
 		t.Errorf("%d copies were let in", len(b.notes))
 	}
-	unharmed(t, b, a)
+	checkHealthy(t, b, a)
 	random := rand.New(rand.NewPCG(7, 8))
 	for range 300 {
-		wrong := bytes.Clone(said)
+		wrong := bytes.Clone(recorded)
 		for range 1 + random.IntN(4) {
 			wrong[len(preface)+random.IntN(len(wrong)-len(preface))] = byte(random.Uint32())
 		}
-		throw(t, b.Addr(), wrong)
+		sendRaw(t, b.Addr(), wrong)
 	}
-	unharmed(t, b, c) // not a: who is trusted can spoil its sequences
+	checkHealthy(t, b, c) // not a: who is trusted can spoil its sequences
 }
 
 // hostile is a connection that speaks Proto.Actor's protocol as it likes.
@@ -144,14 +144,14 @@ func hostile(t testing.TB, addr string) (remote.RemotingClient, remote.Remoting_
 	}
 	t.Cleanup(func() { conn.Close() })
 	client := remote.NewRemotingClient(conn)
-	stream, err := client.Receive(within(t))
+	stream, err := client.Receive(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return client, stream
 }
 
-func greeting() *remote.RemoteMessage {
+func connectRequest() *remote.RemoteMessage {
 	return &remote.RemoteMessage{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
 		ConnectionType: &remote.ConnectRequest_ServerConnection{ServerConnection: &remote.ServerConnection{SystemId: "x", Address: "x:1"}}}}}
 }
@@ -181,7 +181,7 @@ func envelope() *troupev1.Envelope {
 }
 
 // TestWrongBatches sends batches that Proto.Actor itself would carry out, or die of.
-func TestWrongBatches(t *testing.T) {
+func TestInvalidBatches(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	shard, err := b.system.Root.SpawnNamed(actor.PropsFromFunc(func(c actor.Context) {
 		if _, ok := c.Message().(string); ok {
@@ -217,7 +217,7 @@ func TestWrongBatches(t *testing.T) {
 	for name, change := range wrong {
 		before := b.Refused()
 		_, stream := hostile(t, b.Addr())
-		_ = stream.Send(greeting())
+		_ = stream.Send(connectRequest())
 		_ = stream.Send(batch(t, envelope(), change))
 		if _, err := stream.Recv(); err != nil {
 			t.Fatal(err)
@@ -233,17 +233,17 @@ func TestWrongBatches(t *testing.T) {
 	if len(b.notes) != 0 {
 		t.Errorf("%d messages were let in", len(b.notes))
 	}
-	unharmed(t, b, a)
+	checkHealthy(t, b, a)
 }
 
 // TestWrongStreams: before and beside the greeting nothing is read, and there are no
 // other methods.
-func TestWrongStreams(t *testing.T) {
+func TestInvalidStreams(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	for name, messages := range map[string][]*remote.RemoteMessage{
 		"no greeting":   {batch(t, envelope(), nil)},
-		"two greetings": {greeting(), greeting()},
-		"a farewell":    {greeting(), {MessageType: &remote.RemoteMessage_DisconnectRequest{DisconnectRequest: &remote.DisconnectRequest{}}}},
+		"two greetings": {connectRequest(), connectRequest()},
+		"a farewell":    {connectRequest(), {MessageType: &remote.RemoteMessage_DisconnectRequest{DisconnectRequest: &remote.DisconnectRequest{}}}},
 		"nothing":       {{}},
 		"a client's greeting": {{MessageType: &remote.RemoteMessage_ConnectRequest{ConnectRequest: &remote.ConnectRequest{
 			ConnectionType: &remote.ConnectRequest_ClientConnection{ClientConnection: &remote.ClientConnection{}}}}}},
@@ -261,10 +261,10 @@ func TestWrongStreams(t *testing.T) {
 	}
 	before := b.Refused()
 	client, _ := hostile(t, b.Addr())
-	if _, err := client.ListProcesses(within(t), &remote.ListProcessesRequest{}); err == nil {
+	if _, err := client.ListProcesses(testContext(t), &remote.ListProcessesRequest{}); err == nil {
 		t.Error("processes are listed")
 	}
-	if _, err := client.GetProcessDiagnostics(within(t), &remote.GetProcessDiagnosticsRequest{}); err == nil {
+	if _, err := client.GetProcessDiagnostics(testContext(t), &remote.GetProcessDiagnosticsRequest{}); err == nil {
 		t.Error("a process is shown")
 	}
 	conn, err := grpc.NewClient(b.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -272,17 +272,17 @@ func TestWrongStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if conn.Invoke(within(t), "/no.Such/Method", &remote.DisconnectRequest{}, &remote.DisconnectRequest{}) == nil {
+	if conn.Invoke(testContext(t), "/no.Such/Method", &remote.DisconnectRequest{}, &remote.DisconnectRequest{}) == nil {
 		t.Error("an unknown method is served")
 	}
 	if b.Refused() < before+3 {
 		t.Errorf("%d refused, %d before three wrong methods", b.Refused(), before)
 	}
-	unharmed(t, b, a)
+	checkHealthy(t, b, a)
 }
 
 // TestWrongEnvelopes: what is well packed but wrong is refused; the stream goes on.
-func TestWrongEnvelopes(t *testing.T) {
+func TestInvalidEnvelopes(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	_, stream := hostile(t, b.Addr())
 	send := func(e *troupev1.Envelope) {
@@ -291,7 +291,7 @@ func TestWrongEnvelopes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := stream.Send(greeting()); err != nil {
+	if err := stream.Send(connectRequest()); err != nil {
 		t.Fatal(err)
 	}
 	wrong := map[string]func(*troupev1.Envelope){
@@ -328,12 +328,12 @@ func TestWrongEnvelopes(t *testing.T) {
 	if b.Refused() != uint64(len(wrong)) || len(b.notes) != 0 {
 		t.Errorf("%d refused, %d let in", b.Refused(), len(b.notes))
 	}
-	unharmed(t, b, a)
+	checkHealthy(t, b, a)
 }
 
 // TestWrongPeers: a node that connects to what is no node, or speaks nonsense, fails
 // at once and can say why.
-func TestWrongPeers(t *testing.T) {
+func TestInvalidPeers(t *testing.T) {
 	a := start(t, "a", nil)
 	for name, serve := range map[string]func(net.Conn){
 		"it closes":         func(c net.Conn) {},
@@ -356,7 +356,7 @@ func TestWrongPeers(t *testing.T) {
 			}
 		}()
 		for range 3 {
-			if _, err := a.Request(within(t), l.Addr().String(), kindEcho, nil); err == nil || err == context.DeadlineExceeded {
+			if _, err := a.Request(testContext(t), l.Addr().String(), kindEcho, nil); err == nil || err == context.DeadlineExceeded {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // TestCopies compares the window with a set of all that was seen.
-func TestCopies(t *testing.T) {
+func TestSequenceWindow(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for _, spread := range []uint64{2, 60, 900, 3000} {
 		s := &sequenceWindow{}

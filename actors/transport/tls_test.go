@@ -68,18 +68,18 @@ func TestMutualTLS(t *testing.T) {
 		"in the clear":                     start(t, "x", nil),
 	} {
 		before := b.Refused()
-		if _, err := other.Request(within(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
+		if _, err := other.Request(testContext(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 			t.Errorf("%s: it asks: %v", name, err)
 		}
 		eventually(t, name+" is counted", func() bool { return b.Refused() > before })
 		before = other.Refused()
-		if _, err := a.Request(within(t), other.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
+		if _, err := a.Request(testContext(t), other.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 			t.Errorf("%s: it is asked: %v", name, err)
 		}
 		eventually(t, name+" counts", func() bool { return other.Refused() > before })
 	}
 	elsewhere := secure(t, "e", ours, ours, "elsewhere.example")
-	if _, err := a.Request(within(t), elsewhere.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
+	if _, err := a.Request(testContext(t), elsewhere.Addr(), kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("a certificate for another host: %v", err)
 	}
 	for _, junk := range []string{"x", "GET / HTTP/1.1\r\n\r\n", preface, "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"} {
@@ -88,10 +88,10 @@ func TestMutualTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		throwAt(c, []byte(junk))
+		sendRawOn(c, []byte(junk))
 		eventually(t, "junk is counted", func() bool { return b.Refused() > before })
 	}
-	unharmed(t, b, a)
+	checkHealthy(t, b, a)
 }
 
 // A process without the cluster secret is refused in both directions, even if it has a certificate that the nodes'
@@ -104,9 +104,9 @@ func TestSecretIsRequired(t *testing.T) {
 	shared := authority(t, "shared")
 	for _, certificate := range []*TLS{nil, load(t, files(t, t.TempDir(), shared, shared, "127.0.0.1"))} {
 		member := start(t, "a", func(c *Config) { c.TLS = certificate })
-		stranger := start(t, "x", func(c *Config) { c.TLS, c.Secret = certificate, other })
-		for _, pair := range [][2]*node{{stranger, member}, {member, stranger}} {
-			if _, err := pair[0].Request(within(t), pair[1].Addr(), kindGuest, nil); !errors.Is(err, ErrUnreachable) {
+		outsider := start(t, "x", func(c *Config) { c.TLS, c.Secret = certificate, other })
+		for _, pair := range [][2]*node{{outsider, member}, {member, outsider}} {
+			if _, err := pair[0].Request(testContext(t), pair[1].Addr(), kindJoining, nil); !errors.Is(err, ErrUnreachable) {
 				t.Errorf("TLS %t: got %v, want ErrUnreachable", certificate != nil, err)
 			}
 			eventually(t, "the mismatch is logged", func() bool {
@@ -153,7 +153,7 @@ func handshake(t testing.TB, server, client *tls.Config) error {
 	return errors.Join(err, <-served)
 }
 
-func TestStreamConfigs(t *testing.T) {
+func TestTLSConfigs(t *testing.T) {
 	ours := authority(t, "ours")
 	names := files(t, t.TempDir(), ours, ours, "127.0.0.1", "localhost")
 	request := load(t, names)
@@ -163,9 +163,9 @@ func TestStreamConfigs(t *testing.T) {
 	if handshake(t, request.ServerConfig(), request.ClientConfig("other")) == nil {
 		t.Error("a certificate for another host is accepted")
 	}
-	nobody := request.ClientConfig("localhost")
-	nobody.GetClientCertificate = nil
-	if handshake(t, request.ServerConfig(), nobody) == nil {
+	noCert := request.ClientConfig("localhost")
+	noCert.GetClientCertificate = nil
+	if handshake(t, request.ServerConfig(), noCert) == nil {
 		t.Error("a client without a certificate is accepted")
 	}
 	old := request.ClientConfig("localhost")
@@ -176,13 +176,13 @@ func TestStreamConfigs(t *testing.T) {
 }
 
 // TestFilesAreReadAgain changes the authority of a running node.
-func TestFilesAreReadAgain(t *testing.T) {
+func TestTLSFilesAreReloaded(t *testing.T) {
 	ours, theirs := authority(t, "ours"), authority(t, "theirs")
 	dir := t.TempDir()
 	request := load(t, files(t, dir, ours, ours, "localhost"))
 	server := request.ServerConfig()
-	stranger := load(t, files(t, t.TempDir(), theirs, theirs, "localhost"))
-	if handshake(t, server, stranger.ClientConfig("localhost")) == nil {
+	outsider := load(t, files(t, t.TempDir(), theirs, theirs, "localhost"))
+	if handshake(t, server, outsider.ClientConfig("localhost")) == nil {
 		t.Fatal("a stranger is accepted")
 	}
 	// Times of files may be coarser than the test is quick.
@@ -194,10 +194,10 @@ func TestFilesAreReadAgain(t *testing.T) {
 		}
 	}
 	later(files(t, dir, theirs, theirs, "localhost"), time.Minute)
-	if err := handshake(t, server, stranger.ClientConfig("localhost")); err != nil {
+	if err := handshake(t, server, outsider.ClientConfig("localhost")); err != nil {
 		t.Errorf("after the change: %v", err)
 	}
-	if err := handshake(t, stranger.ServerConfig(), request.ClientConfig("localhost")); err != nil {
+	if err := handshake(t, outsider.ServerConfig(), request.ClientConfig("localhost")); err != nil {
 		t.Errorf("the other way: %v", err)
 	}
 	names := files(t, dir, ours, ours, "localhost")
@@ -205,12 +205,12 @@ func TestFilesAreReadAgain(t *testing.T) {
 	if err := os.WriteFile(names[1], []byte("half a k"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := handshake(t, server, stranger.ClientConfig("localhost")); err != nil {
+	if err := handshake(t, server, outsider.ClientConfig("localhost")); err != nil {
 		t.Errorf("with files that cannot be read: %v", err)
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadTLSRejectsBadFiles(t *testing.T) {
 	ours := authority(t, "ours")
 	good := files(t, t.TempDir(), ours, ours, "localhost")
 	empty := filepath.Join(t.TempDir(), "empty")
@@ -228,7 +228,7 @@ func TestLoadRefuses(t *testing.T) {
 	}
 }
 
-func TestMakeCertificate(t *testing.T) {
+func TestNewCertificate(t *testing.T) {
 	ca := authority(t, "ours")
 	pair, err := NewCertificate(ca, "node.example", "192.0.2.7", "::1")
 	if err != nil {

@@ -23,10 +23,10 @@ import (
 )
 
 const (
-	kindNote  Kind = 1
-	kindEcho  Kind = 2
-	kindHang  Kind = 3
-	kindGuest      = 4 | Joining
+	kindNote    Kind = 1
+	kindEcho    Kind = 2
+	kindHang    Kind = 3
+	kindJoining      = 4 | Joining
 )
 
 var incarnations atomic.Uint64
@@ -86,14 +86,14 @@ func start(t testing.TB, name string, change func(*Config)) *node {
 		n.from <- from
 	}
 	tr.Handle(kindNote, note)
-	tr.Handle(kindGuest, note)
+	tr.Handle(kindJoining, note)
 	tr.HandleRequest(kindEcho, func(_ context.Context, _ From, payload []byte) ([]byte, error) {
 		if text, bad := strings.CutPrefix(string(payload), "error "); bad {
 			return nil, errors.New(text)
 		}
 		return payload, nil
 	})
-	tr.HandleRequest(kindGuest, func(_ context.Context, _ From, payload []byte) ([]byte, error) { return payload, nil })
+	tr.HandleRequest(kindJoining, func(_ context.Context, _ From, payload []byte) ([]byte, error) { return payload, nil })
 	tr.HandleRequest(kindHang, func(ctx context.Context, _ From, _ []byte) ([]byte, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -102,7 +102,7 @@ func start(t testing.TB, name string, change func(*Config)) *node {
 }
 
 // within is a context that no test that goes well waits for.
-func within(t testing.TB) context.Context {
+func testContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
 	t.Cleanup(cancel)
 	return ctx
@@ -169,7 +169,7 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	}
 }
 
-func TestToItself(t *testing.T) {
+func TestSendToSelf(t *testing.T) {
 	a := start(t, "a", nil)
 	a.Send(a.Addr(), kindNote, []byte("me"))
 	if got := a.note(t); got != "me" {
@@ -184,7 +184,7 @@ func TestRequests(t *testing.T) {
 	for i := range 200 {
 		wg.Go(func() {
 			want := fmt.Sprint("request ", i)
-			got, err := a.Request(within(t), b.Addr(), kindEcho, []byte(want))
+			got, err := a.Request(testContext(t), b.Addr(), kindEcho, []byte(want))
 			if err != nil || string(got) != want {
 				t.Errorf("%q, %v; want %q", got, err, want)
 			}
@@ -192,10 +192,10 @@ func TestRequests(t *testing.T) {
 	}
 	wg.Wait()
 	var remote *RemoteError
-	if _, err := a.Request(within(t), b.Addr(), kindEcho, []byte("error of mine")); !errors.As(err, &remote) || remote.Text != "of mine" {
+	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, []byte("error of mine")); !errors.As(err, &remote) || remote.Text != "of mine" {
 		t.Errorf("the handler's error arrives as %v", err)
 	}
-	if _, err := a.Request(within(t), b.Addr(), 99, nil); !errors.As(err, &remote) || b.Refused() != 1 {
+	if _, err := a.Request(testContext(t), b.Addr(), 99, nil); !errors.As(err, &remote) || b.Refused() != 1 {
 		t.Errorf("an unknown kind: %v, refused %d", err, b.Refused())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
@@ -203,14 +203,14 @@ func TestRequests(t *testing.T) {
 	if _, err := a.Request(ctx, b.Addr(), kindHang, nil); !errors.Is(err, context.DeadlineExceeded) && !errors.As(err, &remote) {
 		t.Errorf("past the deadline: %v", err)
 	}
-	if _, err := a.Request(within(t), b.Addr(), kindEcho, make([]byte, MaxPayload)); err != nil {
+	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, make([]byte, MaxPayload)); err != nil {
 		t.Errorf("the largest payload: %v", err)
 	}
-	if _, err := a.Request(within(t), b.Addr(), kindEcho, make([]byte, MaxPayload+1)); !errors.Is(err, ErrTooLarge) {
+	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, make([]byte, MaxPayload+1)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a payload too large: %v", err)
 	}
 	for _, addr := range []string{"", "host", "host:", ":7", "host:0", "host:70000", strings.Repeat("h", 300) + ":1"} {
-		if _, err := a.Request(within(t), addr, kindEcho, nil); err == nil {
+		if _, err := a.Request(testContext(t), addr, kindEcho, nil); err == nil {
 			t.Errorf("%q is an address", addr)
 		}
 	}
@@ -252,7 +252,7 @@ func TestHandlerPanics(t *testing.T) {
 	b.HandleRequest(50, func(context.Context, From, []byte) ([]byte, error) { panic("of a request") })
 	a.Send(b.Addr(), 50, nil)
 	var remote *RemoteError
-	if _, err := a.Request(within(t), b.Addr(), 50, nil); !errors.As(err, &remote) {
+	if _, err := a.Request(testContext(t), b.Addr(), 50, nil); !errors.As(err, &remote) {
 		t.Errorf("%v", err)
 	}
 	a.echo(t, b.Addr())
@@ -262,7 +262,7 @@ func TestHandlerPanics(t *testing.T) {
 }
 
 // TestHandlersDoNotKeepUp: what waits for a handler that hangs is bounded.
-func TestHandlersDoNotKeepUp(t *testing.T) {
+func TestInboxIsBounded(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	resume := make(chan struct{})
 	b.Handle(51, func(From, []byte) { <-resume })
@@ -292,7 +292,7 @@ func TestClosedPort(t *testing.T) {
 	}
 	addr := fmt.Sprint("127.0.0.1:", port)
 	for range 5 {
-		if _, err := a.Request(within(t), addr, kindEcho, nil); !errors.Is(err, ErrUnreachable) {
+		if _, err := a.Request(testContext(t), addr, kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 			t.Fatal(err)
 		}
 	}
@@ -304,14 +304,14 @@ func TestClosedPort(t *testing.T) {
 
 // TestPeerComesBack kills a peer's port and starts another system there, again and
 // again: it is reached each time.
-func TestPeerComesBack(t *testing.T) {
+func TestPeerRestarts(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	for range 4 {
 		a.echo(t, b.Addr())
 		b.echo(t, a.Addr())
 		addr, port := b.Addr(), b.Port()
 		b.Stop()
-		if _, err := a.Request(within(t), addr, kindEcho, nil); !errors.Is(err, ErrUnreachable) {
+		if _, err := a.Request(testContext(t), addr, kindEcho, nil); !errors.Is(err, ErrUnreachable) {
 			t.Errorf("while it is away: %v", err)
 		}
 		b = start(t, "b", func(c *Config) { c.Port = port })
@@ -330,7 +330,7 @@ func TestMarkDown(t *testing.T) {
 	a.echo(t, b.Addr())
 	pending := make(chan error, 1)
 	go func() {
-		_, err := a.Request(within(t), b.Addr(), kindHang, nil)
+		_, err := a.Request(testContext(t), b.Addr(), kindHang, nil)
 		pending <- err
 	}()
 	eventually(t, "the request is under way", func() bool { return a.requests.count() == 1 && len(b.handlerSlots) == 1 })
@@ -338,7 +338,7 @@ func TestMarkDown(t *testing.T) {
 	if err := <-pending; !errors.Is(err, ErrDown) && !errors.Is(err, ErrUnreachable) {
 		t.Errorf("the pending request: %v", err)
 	}
-	if _, err := a.Request(within(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrDown) {
+	if _, err := a.Request(testContext(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrDown) {
 		t.Errorf("a new request: %v", err)
 	}
 	before := a.Dropped()
@@ -360,10 +360,10 @@ func TestMarkDown(t *testing.T) {
 // and can be held up.
 type proxy struct {
 	net.Listener
-	hold   atomic.Bool
-	mu     sync.Mutex
-	said   [][]byte // by who connected, a connection each
-	opened []net.Conn
+	hold     atomic.Bool
+	mu       sync.Mutex
+	recorded [][]byte // by who connected, a connection each
+	opened   []net.Conn
 }
 
 func newProxy(t testing.TB, to string) *proxy {
@@ -391,10 +391,10 @@ func newProxy(t testing.TB, to string) *proxy {
 			}
 			p.mu.Lock()
 			p.opened = append(p.opened, in, out)
-			p.said = append(p.said, nil)
-			i := len(p.said) - 1
+			p.recorded = append(p.recorded, nil)
+			i := len(p.recorded) - 1
 			p.mu.Unlock()
-			go p.copy(out, in, func(b []byte) { p.said[i] = append(p.said[i], b...) })
+			go p.copy(out, in, func(b []byte) { p.recorded[i] = append(p.recorded[i], b...) })
 			go p.copy(in, out, func([]byte) {})
 		}
 	}()
@@ -489,14 +489,14 @@ func TestPeerDoesNotRead(t *testing.T) {
 
 // TestLinkIsCut cuts connections while requests are made: each ends, and soon they
 // succeed again.
-func TestLinkIsCut(t *testing.T) {
+func TestConnectionIsCut(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	p := newProxy(t, b.Addr())
 	for range 20 {
 		a.echo(t, p.Addr().String())
 		var wg sync.WaitGroup
 		for range 10 {
-			wg.Go(func() { _, _ = a.Request(within(t), p.Addr().String(), kindEcho, []byte("x")) })
+			wg.Go(func() { _, _ = a.Request(testContext(t), p.Addr().String(), kindEcho, []byte("x")) })
 		}
 		p.cut()
 		wg.Wait()
@@ -507,34 +507,34 @@ func TestLinkIsCut(t *testing.T) {
 	}
 }
 
-func TestClusters(t *testing.T) {
+func TestClusterIDIsChecked(t *testing.T) {
 	a := start(t, "a", nil)
 	other := start(t, "o", func(c *Config) { c.ClusterID = func() string { return "two" } })
-	guest := start(t, "g", func(c *Config) { c.ClusterID = func() string { return "" } })
+	joiner := start(t, "g", func(c *Config) { c.ClusterID = func() string { return "" } })
 
 	var remote *RemoteError
-	if _, err := other.Request(within(t), a.Addr(), kindGuest, nil); !errors.As(err, &remote) || !strings.Contains(err.Error(), "cluster one") {
+	if _, err := other.Request(testContext(t), a.Addr(), kindJoining, nil); !errors.As(err, &remote) || !strings.Contains(err.Error(), "cluster one") {
 		t.Errorf("a foreigner's request: %v", err)
 	}
-	if _, err := guest.Request(within(t), a.Addr(), kindEcho, nil); !errors.As(err, &remote) {
+	if _, err := joiner.Request(testContext(t), a.Addr(), kindEcho, nil); !errors.As(err, &remote) {
 		t.Errorf("a guest's request of a kind for members: %v", err)
 	}
 	other.Send(a.Addr(), kindNote, []byte("foreign"))
 	eventually(t, "three refusals", func() bool { return a.Refused() == 3 })
-	if got, err := guest.Request(within(t), a.Addr(), kindGuest, []byte("let me in")); err != nil || string(got) != "let me in" {
+	if got, err := joiner.Request(testContext(t), a.Addr(), kindJoining, []byte("let me in")); err != nil || string(got) != "let me in" {
 		t.Errorf("a guest's request: %q, %v", got, err)
 	}
-	guest.Send(a.Addr(), kindGuest, []byte("a guest's"))
+	joiner.Send(a.Addr(), kindJoining, []byte("a guest's"))
 	if got := a.note(t); got != "a guest's" {
 		t.Errorf("%q arrived", got)
 	}
-	a.echo(t, guest.Addr()) // who is in no cluster yet listens to all
+	a.echo(t, joiner.Addr()) // who is in no cluster yet listens to all
 	if !strings.Contains(a.log.String(), "another cluster") {
 		t.Errorf("it is not logged: %s", a.log)
 	}
 }
 
-func TestStartRefuses(t *testing.T) {
+func TestStartRejectsBadConfig(t *testing.T) {
 	a := start(t, "a", nil)
 	for name, change := range map[string]func(*Config){
 		"a port in use":         func(c *Config) { c.Port = a.Port() },
@@ -576,7 +576,7 @@ func TestStartRefuses(t *testing.T) {
 }
 
 // TestStopLeavesNothing: no goroutine survives Stop, whatever was under way.
-func TestStopLeavesNothing(t *testing.T) {
+func TestStopLeaksNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
 	func() {
 		a, b := start(t, "a", nil), start(t, "b", nil)
@@ -604,7 +604,7 @@ func TestStopLeavesNothing(t *testing.T) {
 		if err := <-pending; !errors.Is(err, ErrStopped) {
 			t.Errorf("the pending request: %v", err)
 		}
-		if _, err := a.Request(within(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrStopped) {
+		if _, err := a.Request(testContext(t), b.Addr(), kindEcho, nil); !errors.Is(err, ErrStopped) {
 			t.Errorf("a request after Stop: %v", err)
 		}
 		a.Send(b.Addr(), kindNote, nil)

@@ -42,15 +42,15 @@ func TestCorpus(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal("no corpus: ", err)
 	}
-	n := start(t)
+	n := startNode(t)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			defer n.check(t)
-			s := &script{t: t, node: n, a: n.attack(t)}
+			defer n.checkHealthy(t)
+			s := &script{t: t, node: n, a: n.newAttacker(t)}
 			for i, line := range strings.Split(string(text), "\n") {
 				s.line = i + 1
 				s.step(strings.TrimSpace(line))
@@ -84,62 +84,62 @@ func (s *script) step(line string) {
 	switch verb {
 	case "", "#":
 	case "open":
-		s.a = s.node.attack(s.t)
+		s.a = s.node.newAttacker(s.t)
 	case "raw", "cmd", "fill":
-		s.a.send(s.bytes(line))
+		s.a.send(s.payload(line))
 	case "times":
 		count, what, _ := strings.Cut(rest, " ")
-		s.times(s.number(count), what)
+		s.repeat(s.number(count), what)
 	case "flood":
 		count, what, _ := strings.Cut(rest, " ")
-		a, b := s.a, bytes.Repeat(s.bytes(what), s.number(count))
+		a, b := s.a, bytes.Repeat(s.payload(what), s.number(count))
 		s.floods.Go(func() { _, _ = a.Write(b) }) // ends at the latest when a is closed
 		s.flooding = append(s.flooding, a)
 	case "each":
-		b := s.bytes(rest)
+		b := s.payload(rest)
 		for i := range b {
-			a := s.node.attack(s.t)
+			a := s.node.newAttacker(s.t)
 			a.send(b[:i])
 			a.Close()
 		}
 	case "slowly":
-		for _, b := range s.bytes(rest) {
+		for _, b := range s.payload(rest) {
 			s.a.send([]byte{b})
 		}
 	case "other":
-		s.node.do(s.t, words(s, rest)...)
+		s.node.do(s.t, splitArgs(s, rest)...)
 	case "until":
 		want, command, _ := strings.Cut(rest, " ")
 		await(s.t, rest, func() bool {
-			return bytes.Contains(s.node.do(s.t, words(s, command)...).Text, []byte(want))
+			return bytes.Contains(s.node.do(s.t, splitArgs(s, command)...).Text, []byte(want))
 		})
 	case "half":
 		s.a.CloseWrite()
 	case "kill":
 		s.a.reset()
 	default:
-		s.expect(verb, rest)
+		s.expectReply(verb, rest)
 	}
 }
 
 // times does a step often; bytes are sent in large pieces.
-func (s *script) times(n int, what string) {
-	verb, _, _ := strings.Cut(what, " ")
+func (s *script) repeat(n int, step string) {
+	verb, _, _ := strings.Cut(step, " ")
 	if verb != "raw" && verb != "cmd" {
 		for range n {
-			s.step(what)
+			s.step(step)
 		}
 		return
 	}
-	const piece = 256 << 10
-	b := s.bytes(what)
-	some := max(1, piece/len(b))
-	for ; n > 0; n -= some {
-		s.a.send(bytes.Repeat(b, min(n, some)))
+	const chunkSize = 256 << 10
+	b := s.payload(step)
+	perChunk := max(1, chunkSize/len(b))
+	for ; n > 0; n -= perChunk {
+		s.a.send(bytes.Repeat(b, min(n, perChunk)))
 	}
 }
 
-func (s *script) expect(verb, text string) {
+func (s *script) expectReply(verb, text string) {
 	switch verb {
 	case "closed":
 		s.a.drain("")
@@ -152,7 +152,7 @@ func (s *script) expect(verb, text string) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		s.fail("no answer in time")
 	} else if err != nil {
-		s.a.gone = true
+		s.a.closed = true
 		line = "(closed)"
 	}
 	line = strings.TrimSpace(line)
@@ -165,7 +165,7 @@ func (s *script) expect(verb, text string) {
 }
 
 // bytes returns what a sending step sends.
-func (s *script) bytes(step string) []byte {
+func (s *script) payload(step string) []byte {
 	verb, rest, _ := strings.Cut(step, " ")
 	switch verb {
 	case "raw":
@@ -178,7 +178,7 @@ func (s *script) bytes(step string) []byte {
 		return bytes.Repeat([]byte{'x'}, s.number(rest))
 	case "cmd":
 		var args [][]byte
-		for _, w := range words(s, rest) {
+		for _, w := range splitArgs(s, rest) {
 			args = append(args, []byte(w))
 		}
 		return client.Command(args...)
@@ -196,7 +196,7 @@ func (s *script) number(text string) int {
 }
 
 // words splits a command.
-func words(s *script, line string) (list []string) {
+func splitArgs(s *script, line string) (list []string) {
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
 		if quoted, err := strconv.QuotedPrefix(line); err == nil {
 			word, _ := strconv.Unquote(quoted)

@@ -10,7 +10,7 @@ import (
 
 // numbers are what stands where a number is expected. None of them makes a sane
 // command take much memory or time.
-var numbers = []string{
+var boundaryNumbers = []string{
 	"-1", "0", "-0", "+1", "01", "1.5", "1e3", "0x10", " 1", "1 ", "", "-",
 	"9223372036854775807", "-9223372036854775808", "9223372036854775808", "-9223372036854775809",
 	"9223372036854775", "4611686018427387904", "18446744073709551615", "18446744073709551616", "4294967296",
@@ -20,7 +20,7 @@ var numbers = []string{
 
 // apart are the commands that are not for this test: they end the connection or
 // the node, change what it takes, or make it wait on purpose.
-var apart = map[string]bool{
+var skippedCommands = map[string]bool{
 	"shutdown": true, "quit": true, "debug": true, "monitor": true, "auth": true, "multi": true, "hello": true, "reset": true,
 	"client|reply": true, "client|kill": true, "client|pause": true, "config|set": true, "script|kill": true,
 	"subscribe": true, "psubscribe": true, "ssubscribe": true, "wait": true, "sync": true, "psync": true,
@@ -28,39 +28,39 @@ var apart = map[string]bool{
 
 // TestNumbersOfEveryCommand gives each numeric argument of each command values
 // at its bounds and beyond. What the arguments are, the node itself tells.
-func TestNumbersOfEveryCommand(t *testing.T) {
-	n := start(t)
-	commands := documented(n.do(t, "COMMAND", "DOCS"))
+func TestNumericArgumentBounds(t *testing.T) {
+	n := startNode(t)
+	commands := parseCommandDocs(n.do(t, "COMMAND", "DOCS"))
 	if len(commands) < 100 {
 		t.Fatalf("COMMAND DOCS tells of %d commands", len(commands))
 	}
 	tried := 0
 	for _, c := range commands {
-		if apart[c.name] {
+		if skippedCommands[c.name] {
 			continue
 		}
 		requests := c.requests()
 		tried += len(requests)
 		t.Run(c.name, func(t *testing.T) {
-			n.try(t, &c, requests)
-			n.check(t)
+			n.sendRequests(t, &c, requests)
+			n.checkHealthy(t)
 		})
 	}
 	t.Logf("%d requests of %d commands", tried, len(commands))
 }
 
 // try sends the requests, each on a fresh key.
-func (n *node) try(t *testing.T, c *documentedCommand, requests [][]byte) {
+func (n *node) sendRequests(t *testing.T, c *documentedCommand, requests [][]byte) {
 	t.Helper()
 	var all bytes.Buffer
 	for _, r := range requests {
-		for _, fresh := range c.keys() {
-			all.Write(client.Command(fresh...))
+		for _, setup := range c.setupCommands() {
+			all.Write(client.Command(setup...))
 		}
 		all.Write(r)
-		if c.waits() {
+		if c.mayBlock() {
 			// Some wait for ever: each on its own connection, which hangs up.
-			a := n.attack(t)
+			a := n.newAttacker(t)
 			a.send(all.Bytes())
 			a.CloseWrite()
 			a.drain("")
@@ -69,7 +69,7 @@ func (n *node) try(t *testing.T, c *documentedCommand, requests [][]byte) {
 		}
 	}
 	all.Write(client.Command([]byte("ECHO"), []byte("the-end")))
-	a := n.attack(t)
+	a := n.newAttacker(t)
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)
@@ -101,24 +101,24 @@ func fields(v client.Value) map[string]client.Value {
 	return m
 }
 
-func documented(docs client.Value) (list []documentedCommand) {
+func parseCommandDocs(docs client.Value) (list []documentedCommand) {
 	for i := 0; i+1 < len(docs.Elems); i += 2 {
 		f := fields(docs.Elems[i+1])
 		if subs := f["subcommands"]; len(subs.Elems) > 0 {
-			list = append(list, documented(subs)...)
+			list = append(list, parseCommandDocs(subs)...)
 			continue
 		}
 		list = append(list, documentedCommand{
-			name: string(docs.Elems[i].Text), group: string(f["group"].Text), args: arguments(f["arguments"]),
+			name: string(docs.Elems[i].Text), group: string(f["group"].Text), args: parseArguments(f["arguments"]),
 		})
 	}
 	return list
 }
 
-func arguments(v client.Value) (list []argument) {
+func parseArguments(v client.Value) (list []argument) {
 	for _, e := range v.Elems {
 		f := fields(e)
-		a := argument{kind: string(f["type"].Text), token: string(f["token"].Text), args: arguments(f["arguments"])}
+		a := argument{kind: string(f["type"].Text), token: string(f["token"].Text), args: parseArguments(f["arguments"])}
 		for _, flag := range f["flags"].Elems {
 			a.optional = a.optional || string(flag.Text) == "optional"
 			a.multiple = a.multiple || string(flag.Text) == "multiple"
@@ -129,21 +129,21 @@ func arguments(v client.Value) (list []argument) {
 }
 
 // waits tells whether the command may make its client wait.
-func (c *documentedCommand) waits() bool {
+func (c *documentedCommand) mayBlock() bool {
 	return strings.HasPrefix(c.name, "b") && c.group != "bitmap" || strings.HasPrefix(c.name, "xread")
 }
 
 // keys are the commands that make key "k" what the group works on.
-func (c *documentedCommand) keys() [][][]byte {
-	make := map[string]string{
+func (c *documentedCommand) setupCommands() [][][]byte {
+	create := map[string]string{
 		"string": "SET k 10", "bitmap": "SET k 10", "generic": "SET k 10", "list": "RPUSH k 1 2 3", "set": "SADD k 1 2 3",
 		"hash": "HSET k f 1 g 2", "sorted-set": "ZADD k 1 a 2 b", "stream": "XADD k 1 f v",
 	}[c.group]
-	if make == "" {
+	if create == "" {
 		return nil
 	}
 	var list [][][]byte
-	for _, command := range []string{"DEL k", make} {
+	for _, command := range []string{"DEL k", create} {
 		list = append(list, bytes.Fields([]byte(command)))
 	}
 	return list
@@ -152,35 +152,35 @@ func (c *documentedCommand) keys() [][][]byte {
 // requests are the forms of the command, with each number once at each value.
 func (c *documentedCommand) requests() (list [][]byte) {
 	for _, form := range forms(c.args) {
-		words := append(strings.Split(c.name, "|"), form...)
+		args := append(strings.Split(c.name, "|"), form...)
 		numeric := false
-		for at, word := range words {
-			if word != number {
+		for at, word := range args {
+			if word != numberPlaceholder {
 				continue
 			}
 			numeric = true
-			for _, value := range numbers {
-				list = append(list, encode(words, at, value))
+			for _, value := range boundaryNumbers {
+				list = append(list, encode(args, at, value))
 			}
 		}
 		if !numeric {
-			list = append(list, encode(words, -1, ""))
+			list = append(list, encode(args, -1, ""))
 		}
 	}
 	return list
 }
 
 // number marks the place of a numeric argument in a form.
-const number = "\x00number"
+const numberPlaceholder = "\x00number"
 
 // encode writes a form with one number replaced by value and all others sane.
-func encode(words []string, at int, value string) []byte {
-	args := make([][]byte, len(words))
-	for i, word := range words {
+func encode(form []string, at int, value string) []byte {
+	args := make([][]byte, len(form))
+	for i, word := range form {
 		switch {
 		case i == at:
 			word = value
-		case word == number:
+		case word == numberPlaceholder:
 			word = "1"
 		}
 		args[i] = []byte(word)
@@ -198,10 +198,10 @@ func forms(args []argument) [][]string {
 	for _, a := range args {
 		var next [][]string
 		for i, before := range all {
-			for j, words := range a.forms() {
+			for j, suffix := range a.forms() {
 				// Every form goes on in the first way, and the first in every way.
 				if i == 0 || j == 0 || i == len(all)-1 {
-					next = append(next, append(before[:len(before):len(before)], words...))
+					next = append(next, append(before[:len(before):len(before)], suffix...))
 				}
 			}
 		}
@@ -214,11 +214,11 @@ func (a *argument) forms() (list [][]string) {
 	if a.optional {
 		list = append(list, nil)
 	}
-	for _, words := range a.values() {
+	for _, form := range a.values() {
 		if a.token != "" && a.kind != "pure-token" {
-			words = append([]string{a.token}, words...)
+			form = append([]string{a.token}, form...)
 		}
-		list = append(list, words)
+		list = append(list, form)
 	}
 	if a.multiple {
 		last := list[len(list)-1]
@@ -230,7 +230,7 @@ func (a *argument) forms() (list [][]string) {
 func (a *argument) values() (list [][]string) {
 	switch a.kind {
 	case "integer", "double", "unix-time":
-		return [][]string{{number}}
+		return [][]string{{numberPlaceholder}}
 	case "key":
 		return [][]string{{"k"}}
 	case "pattern":
@@ -246,5 +246,5 @@ func (a *argument) values() (list [][]string) {
 		return list
 	}
 	// Strings are often numbers too: increments, bounds, fields of CLIENT.
-	return [][]string{{number}, {"text"}}
+	return [][]string{{numberPlaceholder}, {"text"}}
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	// patience is how long what must happen may take on a loaded machine.
-	patience = 30 * time.Second
+	waitTimeout = 30 * time.Second
 	// maxGrowth is how much memory the attacks may make the node hold, in bytes:
 	// a script may have 256 MB live, and Go's collector lets the heap double. What
 	// is attacked here would take gigabytes if it were not bounded.
@@ -27,42 +27,42 @@ const (
 // node is the process under attack.
 type node struct {
 	*target.Server
-	watch *client.Conn // the client that must not notice
-	rss   int64        // before any attack
+	observer   *client.Conn // the client that must not notice
+	initialRSS int64        // before any attack
 }
 
-func start(t *testing.T) *node {
+func startNode(t *testing.T) *node {
 	t.Helper()
 	n := &node{Server: target.Start(t, target.Options{})}
-	c, err := client.Dial(n.Addr, patience)
+	c, err := client.Dial(n.Addr, waitTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	n.watch = c
-	n.rss = n.resident(t)
+	n.observer = c
+	n.initialRSS = n.residentBytes(t)
 	return n
 }
 
 // check is made after each attack.
-func (n *node) check(t *testing.T) {
+func (n *node) checkHealthy(t *testing.T) {
 	t.Helper()
 	if v := n.do(t, "PING"); v.Kind != client.Simple {
 		t.Errorf("PING was answered with %s", v.Format())
 		n.do(t, "SCRIPT", "KILL") // so that what follows has a node to attack
 	}
 	if got := n.info(t, "troupe_recovered_panics"); got != "0" {
-		t.Errorf("%s panics were recovered from:\n%s", got, n.panics())
+		t.Errorf("%s panics were recovered from:\n%s", got, n.panicLog())
 	}
-	if now := n.resident(t); now-n.rss > maxGrowth {
-		t.Errorf("resident memory is %d MB, was %d MB", now>>20, n.rss>>20)
+	if now := n.residentBytes(t); now-n.initialRSS > maxGrowth {
+		t.Errorf("resident memory is %d MB, was %d MB", now>>20, n.initialRSS>>20)
 	}
 	n.do(t, "FLUSHALL")
 }
 
 // panics returns what the node's log says of panics, with the first lines of
 // each trace.
-func (n *node) panics() string {
+func (n *node) panicLog() string {
 	var out strings.Builder
 	for line := range strings.Lines(n.Log()) {
 		if strings.Contains(line, "panic") {
@@ -72,11 +72,11 @@ func (n *node) panics() string {
 	return out.String()
 }
 
-func (n *node) do(t *testing.T, words ...string) client.Value {
+func (n *node) do(t *testing.T, args ...string) client.Value {
 	t.Helper()
-	v, err := n.watch.Do(patience, words...)
+	v, err := n.observer.Do(waitTimeout, args...)
 	if err != nil {
-		t.Fatalf("%s: %v", words[0], err)
+		t.Fatalf("%s: %v", args[0], err)
 	}
 	return v
 }
@@ -94,7 +94,7 @@ func (n *node) info(t *testing.T, field string) string {
 }
 
 // resident returns the process's memory in bytes, or 0 where that is not told.
-func (n *node) resident(t *testing.T) int64 {
+func (n *node) residentBytes(t *testing.T) int64 {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.PID))
 	if err != nil {
@@ -110,7 +110,7 @@ func (n *node) resident(t *testing.T) int64 {
 // await waits until a condition holds.
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("not in time: %s", what)
 		}
@@ -120,32 +120,32 @@ func await(t *testing.T, what string, ok func() bool) {
 // attacker is a client that misbehaves.
 type attacker struct {
 	*net.TCPConn
-	t    *testing.T
-	in   *bufio.Reader
-	gone bool // the node has closed the connection, as it may
+	t      *testing.T
+	in     *bufio.Reader
+	closed bool // the node has closed the connection, as it may
 }
 
-func (n *node) attack(t *testing.T) *attacker {
+func (n *node) newAttacker(t *testing.T) *attacker {
 	t.Helper()
 	c, err := net.Dial("tcp", n.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(waitTimeout))
 	return &attacker{TCPConn: c.(*net.TCPConn), t: t, in: bufio.NewReader(c)}
 }
 
 // send writes bytes. A node that has closed the connection ends the attack.
 func (a *attacker) send(b []byte) {
-	if a.gone {
+	if a.closed {
 		return
 	}
 	if _, err := a.Write(b); err != nil {
 		if ne, ok := err.(net.Error); ok && ne.Timeout() {
 			a.t.Error("the node neither reads nor closes")
 		}
-		a.gone = true
+		a.closed = true
 	}
 }
 
@@ -164,7 +164,7 @@ func (a *attacker) drain(marker string) {
 		if ne, ok := err.(net.Error); ok && ne.Timeout() {
 			a.t.Error("the node neither answers nor closes")
 		}
-		a.gone = true
+		a.closed = true
 		return
 	}
 }
@@ -173,5 +173,5 @@ func (a *attacker) drain(marker string) {
 func (a *attacker) reset() {
 	a.SetLinger(0)
 	a.Close()
-	a.gone = true
+	a.closed = true
 }

@@ -57,39 +57,39 @@ func (m *aclModel) command() []string {
 	if m.IntN(4) == 0 {
 		name = m.pick("set", "sort", "bitfield", "migrate", "xread", "xreadgroup", "georadius", "zunionstore", "lmpop", "eval", "publish", "psubscribe", "ssubscribe")
 	}
-	words, n := strings.Split(name, "|"), m.arity[name]
+	args, n := strings.Split(name, "|"), m.arity[name]
 	if n < 0 {
 		n = -n + m.IntN(4)
 	}
-	for len(words) < n {
-		words = append(words, m.pick("a", "a", "a1", "b", "b1", "cc", "1", "2", "get"))
+	for len(args) < n {
+		args = append(args, m.pick("a", "a", "a1", "b", "b1", "cc", "1", "2", "get"))
 	}
 	keyword := map[string]string{"sort": "store", "georadius": "store", "xread": "streams", "xreadgroup": "streams", "migrate": "keys"}[name]
 	if at := n - 2 - m.IntN(2); keyword != "" && at > 0 {
-		words[at] = keyword
+		args[at] = keyword
 	}
-	return words
+	return args
 }
 
 // arities returns the commands of a reply to COMMAND.
-func arities(rows []client.Value, into map[string]int) map[string]int {
-	for _, row := range rows {
-		into[string(row.Elems[0].Text)], _ = strconv.Atoi(string(row.Elems[1].Text))
-		arities(row.Elems[9].Elems, into)
+func arities(specs []client.Value, into map[string]int) map[string]int {
+	for _, spec := range specs {
+		into[string(spec.Elems[0].Text)], _ = strconv.Atoi(string(spec.Elems[1].Text))
+		arities(spec.Elems[9].Elems, into)
 	}
 	return into
 }
 
-func asker(t *testing.T, s *target.Server) func(words ...string) client.Value {
+func newRequester(t *testing.T, s *target.Server) func(args ...string) client.Value {
 	c, err := client.Dial(s.Addr, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return func(words ...string) client.Value {
-		v, err := c.Do(time.Minute, words...)
+	return func(args ...string) client.Value {
+		v, err := c.Do(time.Minute, args...)
 		if err != nil {
-			t.Fatalf("%q: %v", words, err)
+			t.Fatalf("%q: %v", args, err)
 		}
 		return v
 	}
@@ -99,25 +99,25 @@ func asker(t *testing.T, s *target.Server) func(words ...string) client.Value {
 // random commands.
 func TestACLModel(t *testing.T) {
 	t.Parallel()
-	theirs, ours := asker(t, target.StartRedis(t)), asker(t, target.Start(t, target.Options{}))
-	m := &aclModel{arity: arities(theirs("COMMAND").Elems, map[string]int{})}
-	for name := range arities(ours("COMMAND").Elems, map[string]int{}) {
+	redis, troupe := newRequester(t, target.StartRedis(t)), newRequester(t, target.Start(t, target.Options{}))
+	m := &aclModel{arity: arities(redis("COMMAND").Elems, map[string]int{})}
+	for name := range arities(troupe("COMMAND").Elems, map[string]int{}) {
 		if m.arity[name] != 0 {
 			m.commands = append(m.commands, name)
 		}
 	}
 	slices.Sort(m.commands)
-	for _, c := range theirs("ACL", "CAT").Elems {
+	for _, c := range redis("ACL", "CAT").Elems {
 		m.categories = append(m.categories, string(c.Text))
 	}
 	outcomes := map[string]int{} // by their last word
 	for seed := range uint64(*modelUsers) {
 		m.Rand = rand.New(rand.NewPCG(seed, 0))
-		same := func(subcommand string, words ...string) string {
-			words = append([]string{"ACL", subcommand, "u"}, words...)
-			got, want := ours(words...), theirs(words...)
+		same := func(subcommand string, args ...string) string {
+			args = append([]string{"ACL", subcommand, "u"}, args...)
+			got, want := troupe(args...), redis(args...)
 			if got.Format() != want.Format() {
-				t.Fatalf("seed %d: %q\ngot  %s\nwant %s\n%s", seed, words, got.Format(), want.Format(), theirs("ACL", "LIST").Format())
+				t.Fatalf("seed %d: %q\ngot  %s\nwant %s\n%s", seed, args, got.Format(), want.Format(), redis("ACL", "LIST").Format())
 			}
 			return string(got.Text)
 		}
@@ -125,12 +125,12 @@ func TestACLModel(t *testing.T) {
 		for range 4 {
 			same("SETUSER", m.rules()...)
 			for range 30 {
-				words := m.command()
-				if keys := theirs(append([]string{"COMMAND", "GETKEYS"}, words...)...); strings.HasPrefix(string(keys.Text), "ERR Invalid arguments") {
+				args := m.command()
+				if keys := redis(append([]string{"COMMAND", "GETKEYS"}, args...)...); strings.HasPrefix(string(keys.Text), "ERR Invalid arguments") {
 					continue // Redis checks no key where it cannot find all; Troupe checks those that it finds
 				}
-				said := same("DRYRUN", words...)
-				outcomes[said[strings.LastIndex(said, " ")+1:]]++
+				reply := same("DRYRUN", args...)
+				outcomes[reply[strings.LastIndex(reply, " ")+1:]]++
 			}
 		}
 	}

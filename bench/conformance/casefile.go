@@ -21,10 +21,10 @@ type File struct {
 
 // A Case is a named script.
 type Case struct {
-	Name  string
-	Resp  []int    // protocol versions to run it in
-	Needs []string // commands (lower case) that a target must list for the case to apply
-	Steps []*Step
+	Name      string
+	Protocols []int    // protocol versions to run it in
+	Needs     []string // commands (lower case) that a target must list for the case to apply
+	Steps     []*Step
 }
 
 // Op is what a step does.
@@ -100,7 +100,7 @@ func parseFile(path, src string) (*File, error) {
 				return nil, fmt.Errorf("%s:%d: a second case %q", path, i+1, name)
 			}
 			seen[name] = true
-			c = &Case{Name: name, Resp: []int{2, 3}}
+			c = &Case{Name: name, Protocols: []int{2, 3}}
 			f.Cases = append(f.Cases, c)
 			continue
 		}
@@ -122,7 +122,7 @@ func (c *Case) addLine(line string, number int) error {
 	if len(c.Steps) == 0 && !toks[0].quoted {
 		switch toks[0].text {
 		case "resp":
-			return c.setResp(toks[1:])
+			return c.setProtocols(toks[1:])
 		case "needs":
 			for _, t := range toks[1:] {
 				c.Needs = append(c.Needs, strings.ToLower(t.text))
@@ -138,17 +138,17 @@ func (c *Case) addLine(line string, number int) error {
 	return nil
 }
 
-func (c *Case) setResp(toks []token) error {
+func (c *Case) setProtocols(toks []token) error {
 	if len(toks) != 1 {
 		return fmt.Errorf("resp takes one word")
 	}
 	switch toks[0].text {
 	case "2":
-		c.Resp = []int{2}
+		c.Protocols = []int{2}
 	case "3":
-		c.Resp = []int{3}
+		c.Protocols = []int{3}
 	case "both":
-		c.Resp = []int{2, 3}
+		c.Protocols = []int{2, 3}
 	default:
 		return fmt.Errorf("resp %q", toks[0].text)
 	}

@@ -30,16 +30,16 @@ func clusterFiles(t *testing.T) []*File {
 func startRedisCluster(t *testing.T) string {
 	t.Helper()
 	addr := target.StartRedis(t, "--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1").Addr
-	c, err := client.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if v, err := c.Do(replyLimit, "CLUSTER", "ADDSLOTSRANGE", "0", "16383"); err != nil || v.Kind != client.Simple {
+	if v, err := c.Do(replyTimeout, "CLUSTER", "ADDSLOTSRANGE", "0", "16383"); err != nil || v.Kind != client.Simple {
 		t.Fatalf("CLUSTER ADDSLOTSRANGE: %s %v", v.Format(), err)
 	}
-	for end := time.Now().Add(replyLimit); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		v, err := c.Do(replyLimit, "CLUSTER", "INFO")
+	for end := time.Now().Add(replyTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		v, err := c.Do(replyTimeout, "CLUSTER", "INFO")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -41,10 +41,10 @@ var allowedInfoDifferences = map[string]string{
 }
 
 // A commandRow is what COMMAND says of one command or subcommand, in canonical lines.
-type commandRow struct {
-	name string
-	text string // arity, flags, keys, ACL categories, tips and key specs; unordered lists sorted
-	subs []string
+type commandSpec struct {
+	name        string
+	text        string // arity, flags, keys, ACL categories, tips and key specs; unordered lists sorted
+	subcommands []string
 }
 
 // The places of the elements of one COMMAND INFO entry.
@@ -62,47 +62,47 @@ const (
 	infoLen
 )
 
-func parseCommandRow(v client.Value) ([]commandRow, error) {
+func parseCommandSpec(v client.Value) ([]commandSpec, error) {
 	if len(v.Elems) != infoLen {
 		return nil, fmt.Errorf("a COMMAND entry of %d elements: %s", len(v.Elems), v.Format())
 	}
 	e := v.Elems
-	row := commandRow{name: string(e[infoName].Text)}
+	spec := commandSpec{name: string(e[infoName].Text)}
 	var b strings.Builder
 	fmt.Fprintf(&b, "  arity %s\n", e[infoArity].Text)
-	fmt.Fprintf(&b, "  flags %s\n", sortedWords(e[infoFlags]))
+	fmt.Fprintf(&b, "  flags %s\n", joinSorted(e[infoFlags]))
 	fmt.Fprintf(&b, "  keys %s %s %s\n", e[infoFirstKey].Text, e[infoLastKey].Text, e[infoKeyStep].Text)
-	fmt.Fprintf(&b, "  acl %s\n", sortedWords(e[infoCategories]))
+	fmt.Fprintf(&b, "  acl %s\n", joinSorted(e[infoCategories]))
 	for _, tip := range e[infoTips].Elems {
 		fmt.Fprintf(&b, "  tip %s\n", tip.Text)
 	}
-	for _, spec := range e[infoKeySpecs].Elems {
-		fmt.Fprintf(&b, "  key %s\n", flatSpec(spec))
+	for _, keySpec := range e[infoKeySpecs].Elems {
+		fmt.Fprintf(&b, "  key %s\n", formatKeySpec(keySpec))
 	}
-	rows := []commandRow{row}
+	specs := []commandSpec{spec}
 	for _, sub := range e[infoSubcommands].Elems {
-		parsed, err := parseCommandRow(sub)
+		parsed, err := parseCommandSpec(sub)
 		if err != nil {
 			return nil, err
 		}
-		rows[0].subs = append(rows[0].subs, parsed[0].name)
-		rows = append(rows, parsed...)
+		specs[0].subcommands = append(specs[0].subcommands, parsed[0].name)
+		specs = append(specs, parsed...)
 	}
-	rows[0].text = b.String()
-	return rows, nil
+	specs[0].text = b.String()
+	return specs, nil
 }
 
-func sortedWords(v client.Value) string {
-	var words []string
+func joinSorted(v client.Value) string {
+	var elems []string
 	for _, e := range v.Elems {
-		words = append(words, string(e.Text))
+		elems = append(elems, string(e.Text))
 	}
-	sort.Strings(words)
-	return strings.Join(words, " ")
+	sort.Strings(elems)
+	return strings.Join(elems, " ")
 }
 
 // flatSpec writes a key spec (nested flat maps) on one line; its flags, a set, are sorted.
-func flatSpec(v client.Value) string {
+func formatKeySpec(v client.Value) string {
 	if !v.IsAggregate() {
 		return string(v.Text)
 	}
@@ -113,52 +113,52 @@ func flatSpec(v client.Value) string {
 		case "notes": // a sentence of the author's, not a fact
 			continue
 		case "flags":
-			parts = append(parts, "flags="+strings.ReplaceAll(sortedWords(value), " ", ","))
+			parts = append(parts, "flags="+strings.ReplaceAll(joinSorted(value), " ", ","))
 			continue
 		}
-		parts = append(parts, string(v.Elems[i].Text)+"="+flatSpec(value))
+		parts = append(parts, string(v.Elems[i].Text)+"="+formatKeySpec(value))
 	}
 	return "{" + strings.Join(parts, " ") + "}"
 }
 
 // fetchCommandRows asks a server for all its rows, subcommands among them, by name.
-func fetchCommandRows(t *testing.T, addr string) map[string]commandRow {
+func fetchCommandSpecs(t *testing.T, addr string) map[string]commandSpec {
 	t.Helper()
-	c, err := client.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	v, err := c.Do(replyLimit, "COMMAND")
+	v, err := c.Do(replyTimeout, "COMMAND")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(v.Elems) == 0 {
 		t.Fatalf("COMMAND answered %s", v.Format())
 	}
-	rows := map[string]commandRow{}
+	specs := map[string]commandSpec{}
 	for _, e := range v.Elems {
-		parsed, err := parseCommandRow(e)
+		parsed, err := parseCommandSpec(e)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, r := range parsed {
-			rows[r.name] = r
+			specs[r.name] = r
 		}
 	}
-	return rows
+	return specs
 }
 
-func formatRows(rows map[string]commandRow) string {
-	names := make([]string, 0, len(rows))
-	for name := range rows {
+func formatSpecs(specs map[string]commandSpec) string {
+	names := make([]string, 0, len(specs))
+	for name := range specs {
 		names = append(names, name)
 	}
 	sort.Strings(names)
 	var b strings.Builder
 	b.WriteString("# COMMAND of redis-server " + target.RedisVersion + ", recorded by: go test ./bench/conformance -rewrite\n")
 	for _, name := range names {
-		b.WriteString(name + "\n" + rows[name].text)
+		b.WriteString(name + "\n" + specs[name].text)
 	}
 	return b.String()
 }
@@ -169,19 +169,19 @@ func readCommandGolden(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatalf("%v (record it with -rewrite)", err)
 	}
-	rows := map[string]string{}
+	specs := map[string]string{}
 	name := ""
 	for _, line := range strings.SplitAfter(string(src), "\n") {
 		switch {
 		case line == "" || strings.HasPrefix(line, "#"):
 		case strings.HasPrefix(line, "  "):
-			rows[name] += line
+			specs[name] += line
 		default:
 			name = strings.TrimSpace(line)
-			rows[name] = ""
+			specs[name] = ""
 		}
 	}
-	return rows
+	return specs
 }
 
 func TestCommandInfoEqualsGolden(t *testing.T) {
@@ -189,25 +189,25 @@ func TestCommandInfoEqualsGolden(t *testing.T) {
 		t.Skip("recording")
 	}
 	want := readCommandGolden(t)
-	got := fetchCommandRows(t, <-configurations[0].targets(t, 1))
-	for name, row := range got {
+	got := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))
+	for name, spec := range got {
 		expected, known := want[name]
 		reason, allowed := allowedInfoDifferences[name]
 		switch {
-		case allowed && known && row.text == expected:
+		case allowed && known && spec.text == expected:
 			t.Errorf("%s no longer differs (%s): take it off the list of allowed differences", name, reason)
 		case allowed:
 		case !known:
 			t.Errorf("%s: Redis has no such command", name)
-		case row.text != expected:
-			t.Errorf("COMMAND INFO %s\n got:\n%swant:\n%s", name, row.text, expected)
+		case spec.text != expected:
+			t.Errorf("COMMAND INFO %s\n got:\n%swant:\n%s", name, spec.text, expected)
 		}
 	}
 }
 
 func TestCommandGoldenEqualsLiveRedis(t *testing.T) {
 	redis := target.StartRedis(t, configurations[0].redisArgs...)
-	live := formatRows(fetchCommandRows(t, redis.Addr))
+	live := formatSpecs(fetchCommandSpecs(t, redis.Addr))
 	if *rewrite {
 		if err := os.WriteFile(commandInfoGolden, []byte(live), 0o644); err != nil {
 			t.Fatal(err)

@@ -22,7 +22,7 @@ type configuration struct {
 	name      string
 	redisArgs []string
 	troupe    target.Options
-	holds     func(group string) bool
+	includes  func(group string) bool
 	servers   int
 }
 
@@ -34,13 +34,13 @@ var configurations = []configuration{
 		name:      "debug",
 		redisArgs: []string{"--enable-debug-command", "yes"},
 		troupe:    target.Options{Env: []string{"TROUPE_ENABLE_DEBUG_COMMAND=yes"}, Shadow: true},
-		holds:     func(group string) bool { return group != defaultsGroup },
+		includes:  func(group string) bool { return group != defaultsGroup },
 		servers:   3, // cases mostly wait for round trips, so a few files run side by side
 	},
 	{
-		name:    "defaults",
-		holds:   func(group string) bool { return group == defaultsGroup },
-		servers: 1,
+		name:     "defaults",
+		includes: func(group string) bool { return group == defaultsGroup },
+		servers:  1,
 	},
 }
 
@@ -48,7 +48,7 @@ func (c configuration) files(t *testing.T) []*File {
 	t.Helper()
 	var out []*File
 	for _, f := range loadCases(t) {
-		if c.holds(f.Group) {
+		if c.includes(f.Group) {
 			out = append(out, f)
 		}
 	}
@@ -97,25 +97,25 @@ func TestTargetEqualsGolden(t *testing.T) {
 
 // TestTargetWithLateLog: a node whose log is safe only some time after each change answers the
 // same. With TROUPE_TEST_LOG_DELAY=50ms in the environment all tests run so.
-func TestTargetWithLateLog(t *testing.T) {
+func TestTargetWithDelayedCommit(t *testing.T) {
 	if *rewrite || os.Getenv(targetEnv) != "" {
 		t.Skip("it starts its own target")
 	}
 	c := configurations[0]
 	c.troupe.Env = append([]string{"TROUPE_TEST_LOG_DELAY=50ms"}, c.troupe.Env...)
-	c.holds = func(group string) bool { return group == "list" || group == "pubsub" }
+	c.includes = func(group string) bool { return group == "list" || group == "pubsub" }
 	Run(t, c.targets(t, c.servers), c.files(t))
 }
 
 // TestTargetInSlices: commands that handle more than one element answer the same when they go on in slices, as they do with
 // many.
-func TestTargetInSlices(t *testing.T) {
+func TestTargetWithSlicedExecution(t *testing.T) {
 	if *rewrite || os.Getenv(targetEnv) != "" {
 		t.Skip("it starts its own target")
 	}
 	c := configurations[0]
 	c.troupe.Env = append([]string{"TROUPE_TEST_SLICES=2"}, c.troupe.Env...)
-	c.holds = func(group string) bool {
+	c.includes = func(group string) bool {
 		return slices.Contains([]string{"set", "zset", "geo", "keyspace", "list", "hash", "bitmap", "string"}, group)
 	}
 	Run(t, c.targets(t, c.servers), c.files(t))

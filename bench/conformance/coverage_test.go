@@ -12,7 +12,7 @@ import (
 )
 
 // uncovered are the listed commands that no case can send, with the reason.
-var uncovered = map[string]string{
+var uncoveredCommands = map[string]string{
 	"sentinel":                "a redis-server does not have it; its test is bench/robustness/sentinel_test.go",
 	"shutdown":                "it ends the server; its tests are beside its handler",
 	"client|no-touch":         "of Redis 7.2; its test is gateway/no_touch_test.go",
@@ -40,10 +40,10 @@ func TestEveryCommandHasACase(t *testing.T) {
 	if *rewrite {
 		t.Skip("recording")
 	}
-	rows := fetchCommandRows(t, <-configurations[0].targets(t, 1))
+	specs := fetchCommandSpecs(t, <-configurations[0].targets(t, 1))
 	covered := coveredCommands(loadCases(t))
-	for name, row := range rows {
-		if len(row.subs) == 0 && !covered[name] && uncovered[name] == "" {
+	for name, spec := range specs {
+		if len(spec.subcommands) == 0 && !covered[name] && uncoveredCommands[name] == "" {
 			t.Errorf("%s has no differential case", name)
 		}
 	}
@@ -70,7 +70,7 @@ func coveredCommands(files []*File) map[string]bool {
 }
 
 // unsaid are the documented words of commands that no case says, with the reason.
-var unsaid = map[string]string{
+var uncoveredOptions = map[string]string{
 	"script debug yes":  "the next EVAL begins a session of the debugger: apps.TestDebugger",
 	"script debug sync": "the next EVAL begins a session of the debugger: apps.TestDebugger",
 }
@@ -84,48 +84,48 @@ func TestEveryOptionHasACase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	said := saidWords(loadCases(t))
+	covered := coveredOptions(loadCases(t))
 	for i := range grammar {
 		c := &grammar[i]
-		if uncovered[strings.ReplaceAll(c.Name, " ", "|")] != "" {
+		if uncoveredCommands[strings.ReplaceAll(c.Name, " ", "|")] != "" {
 			continue
 		}
-		for _, token := range tokens(c.Args) {
+		for _, token := range optionTokens(c.Args) {
 			name := c.Name + " " + strings.ToLower(token)
-			if !said[name] && unsaid[name] == "" {
-				t.Errorf("no differential case says %s %s", strings.Join(c.Words, " "), token)
+			if !covered[name] && uncoveredOptions[name] == "" {
+				t.Errorf("no differential case says %s %s", strings.Join(c.Tokens, " "), token)
 			}
 		}
 	}
 }
 
 // tokens are all words that arguments may begin with.
-func tokens(args []sequences.Arg) (all []string) {
+func optionTokens(args []sequences.Arg) (all []string) {
 	for i := range args {
 		if a := &args[i]; a.Token != "" {
 			all = append(all, a.Token)
 		}
-		all = append(all, tokens(args[i].Args)...)
+		all = append(all, optionTokens(args[i].Args)...)
 	}
 	return slices.Compact(all)
 }
 
 // saidWords has "set nx", or "xgroup create mkstream", for each word that a case says behind a command.
-func saidWords(files []*File) map[string]bool {
-	said := map[string]bool{}
+func coveredOptions(files []*File) map[string]bool {
+	covered := map[string]bool{}
 	for _, f := range files {
 		for _, c := range f.Cases {
 			for _, st := range c.Steps {
 				for i, word := range st.Args {
 					if name := strings.ToLower(st.Args[0].text); i > 0 {
-						said[name+" "+strings.ToLower(word.text)] = true
-						said[name+" "+strings.ToLower(st.Args[1].text)+" "+strings.ToLower(word.text)] = true
+						covered[name+" "+strings.ToLower(word.text)] = true
+						covered[name+" "+strings.ToLower(st.Args[1].text)+" "+strings.ToLower(word.text)] = true
 					}
 				}
 			}
 		}
 	}
-	return said
+	return covered
 }
 
 // TestArgumentsEqualLiveRedis: clients and shells that read COMMAND DOCS find the same arguments.
@@ -133,18 +133,18 @@ func TestArgumentsEqualLiveRedis(t *testing.T) {
 	if *rewrite {
 		t.Skip("recording")
 	}
-	theirs, err := sequences.ReadGrammar(target.StartRedis(t).Addr)
+	want, err := sequences.ReadGrammar(target.StartRedis(t).Addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ours, err := sequences.ReadGrammar(<-configurations[0].targets(t, 1))
+	got, err := sequences.ReadGrammar(<-configurations[0].targets(t, 1))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range ours {
-		at := slices.IndexFunc(theirs, func(c sequences.Command) bool { return c.Name == ours[i].Name })
-		if at >= 0 && !reflect.DeepEqual(ours[i], theirs[at]) {
-			t.Errorf("COMMAND DOCS %s\n got: %+v\nwant: %+v", ours[i].Name, ours[i], theirs[at])
+	for i := range got {
+		at := slices.IndexFunc(want, func(c sequences.Command) bool { return c.Name == got[i].Name })
+		if at >= 0 && !reflect.DeepEqual(got[i], want[at]) {
+			t.Errorf("COMMAND DOCS %s\n got: %+v\nwant: %+v", got[i].Name, got[i], want[at])
 		}
 	}
 }
@@ -161,7 +161,7 @@ func TestKeysEqualLiveRedis(t *testing.T) {
 	}
 	var servers [2]*client.Conn
 	for i, addr := range []string{redis, <-configurations[0].targets(t, 1)} {
-		c, err := client.Dial(addr, replyLimit)
+		c, err := client.Dial(addr, replyTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -170,20 +170,20 @@ func TestKeysEqualLiveRedis(t *testing.T) {
 	}
 	const seeds, commands = 20, 200
 	for seed := range uint64(seeds) {
-		for _, call := range sequences.Make(grammar, []string{"payload"}, seed, commands, 1).Calls {
-			if len(call.Words) == 0 {
+		for _, call := range sequences.Generate(grammar, []string{"payload"}, seed, commands, 1).Calls {
+			if len(call.Args) == 0 {
 				continue
 			}
-			var said [2]string
+			var replies [2]string
 			for i, c := range servers {
-				v, err := c.Do(replyLimit, append([]string{"COMMAND", "GETKEYSANDFLAGS"}, call.Words...)...)
+				v, err := c.Do(replyTimeout, append([]string{"COMMAND", "GETKEYSANDFLAGS"}, call.Args...)...)
 				if err != nil {
 					t.Fatal(err)
 				}
-				said[i] = v.Format()
+				replies[i] = v.Format()
 			}
-			if said[0] != said[1] {
-				t.Errorf("%q: got %s, want %s", call.Words, said[1], said[0])
+			if replies[0] != replies[1] {
+				t.Errorf("%q: got %s, want %s", call.Args, replies[1], replies[0])
 			}
 		}
 	}

@@ -25,7 +25,7 @@ type server struct {
 }
 
 func dialServer(t *testing.T, s *target.Server) server {
-	c, err := client.Dial(s.Addr, replyLimit)
+	c, err := client.Dial(s.Addr, replyTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,21 +33,21 @@ func dialServer(t *testing.T, s *target.Server) server {
 	return server{t, c}
 }
 
-func (s server) do(words ...string) client.Value {
+func (s server) do(args ...string) client.Value {
 	s.t.Helper()
-	v, err := s.c.Do(replyLimit, words...)
-	for end := time.Now().Add(replyLimit); strings.HasPrefix(string(v.Text), "LOADING ") && time.Now().Before(end); {
+	v, err := s.c.Do(replyTimeout, args...)
+	for end := time.Now().Add(replyTimeout); strings.HasPrefix(string(v.Text), "LOADING ") && time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)
-		v, err = s.c.Do(replyLimit, words...)
+		v, err = s.c.Do(replyTimeout, args...)
 	}
 	if err != nil || v.Kind == client.Error {
-		s.t.Fatalf("%.80q: %v %v", words, v, err)
+		s.t.Fatalf("%.80q: %v %v", args, v, err)
 	}
 	return v
 }
 
 // fill gives the server keys of all types, small and large, in two databases, and a function.
-func (s server) fill() {
+func (s server) populate() {
 	binary := "\x00\xff\r\n\x80"
 	many := func(n int, f func(i int) []string) (all []string) {
 		for i := range n {
@@ -56,7 +56,7 @@ func (s server) fill() {
 		return all
 	}
 	s.do("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', function() return 1 end) --"+strings.Repeat("ab", 99))
-	add := func(words []string, more ...string) { s.do(append(words, more...)...) }
+	add := func(args []string, more ...string) { s.do(append(args, more...)...) }
 	for _, db := range []string{"0", "9"} {
 		s.do("SELECT", db)
 		for i, v := range []string{"", "1", "-129", "32768", "2147483648", "9223372036854775807", "9223372036854775808", "007", binary,
@@ -97,34 +97,34 @@ func (s server) contents() (all []string) {
 
 // TestFilesAreExchanged: a redis-server has the keys that Troupe has saved, and the other way round, and finds no fault
 // with the file.
-func TestFilesAreExchanged(t *testing.T) {
-	ours, theirs := t.TempDir(), t.TempDir()
+func TestRDBFilesInteroperate(t *testing.T) {
+	troupeDir, redisDir := t.TempDir(), t.TempDir()
 	debug := []string{"--enable-debug-command", "yes", "--save", "3600 1"}
-	redis := dialServer(t, target.StartRedis(t, append(debug, "--dir", theirs)...))
-	redis.fill()
+	redis := dialServer(t, target.StartRedis(t, append(debug, "--dir", redisDir)...))
+	redis.populate()
 	redis.do("SAVE")
 	want := redis.contents()
-	if err := os.Rename(filepath.Join(theirs, dumpName), filepath.Join(ours, dumpName)); err != nil {
+	if err := os.Rename(filepath.Join(redisDir, dumpName), filepath.Join(troupeDir, dumpName)); err != nil {
 		t.Fatal(err)
 	}
-	node := dialServer(t, target.Start(t, target.Options{Args: debug, Dir: ours}))
-	same(t, "Troupe has read Redis's file", node.contents(), want)
+	node := dialServer(t, target.Start(t, target.Options{Args: debug, Dir: troupeDir}))
+	expectSameKeys(t, "Troupe has read Redis's file", node.contents(), want)
 	for range 2 { // once more with the keys as the node itself has made them
 		node.do("SAVE")
-		if out, err := exec.Command("redis-check-rdb", filepath.Join(ours, dumpName)).CombinedOutput(); err != nil {
+		if out, err := exec.Command("redis-check-rdb", filepath.Join(troupeDir, dumpName)).CombinedOutput(); err != nil {
 			t.Errorf("redis-check-rdb: %v\n%s", err, out)
 		}
 		copied := t.TempDir()
-		if err := os.Link(filepath.Join(ours, dumpName), filepath.Join(copied, dumpName)); err != nil {
+		if err := os.Link(filepath.Join(troupeDir, dumpName), filepath.Join(copied, dumpName)); err != nil {
 			t.Fatal(err)
 		}
-		same(t, "Redis has read Troupe's file", dialServer(t, target.StartRedis(t, append(debug, "--dir", copied)...)).contents(), want)
+		expectSameKeys(t, "Redis has read Troupe's file", dialServer(t, target.StartRedis(t, append(debug, "--dir", copied)...)).contents(), want)
 		node.do("FLUSHALL")
-		node.fill()
+		node.populate()
 	}
 }
 
-func same(t *testing.T, what string, got, want []string) {
+func expectSameKeys(t *testing.T, what string, got, want []string) {
 	t.Helper()
 	for _, k := range got {
 		if !slices.Contains(want, k) {

@@ -11,33 +11,33 @@ import (
 // A transcript is what a case's steps answered, per protocol.
 type transcript struct {
 	steps   []string         // the source line of each step
-	answers map[int][]string // protocol → one text per step; empty text for steps that read nothing
+	replies map[int][]string // protocol → one text per step; empty text for steps that read nothing
 }
 
 // goldenPath names the recorded answers of a case file.
 func goldenPath(f *File) string { return strings.TrimSuffix(f.Path, ".case") + ".golden" }
 
-const goldenHead = "# Recorded from redis-server " + target.RedisVersion + " by: go test ./bench/conformance -rewrite\n" +
+const goldenHeader = "# Recorded from redis-server " + target.RedisVersion + " by: go test ./bench/conformance -rewrite\n" +
 	"# Answers that differ between protocols are marked 2 and 3.\n"
 
 // writeGolden stores the transcripts of a file's cases, in their order.
 func writeGolden(f *File, got map[string]*transcript) error {
 	var b strings.Builder
-	b.WriteString(goldenHead)
+	b.WriteString(goldenHeader)
 	for _, c := range f.Cases {
 		fmt.Fprintf(&b, "\n=== %s\n", c.Name)
 		t := got[c.Name]
 		for i, source := range t.steps {
 			fmt.Fprintf(&b, "> %s\n", source)
-			t.writeAnswer(&b, i)
+			t.writeReply(&b, i)
 		}
 	}
 	return os.WriteFile(goldenPath(f), []byte(b.String()), 0o644)
 }
 
-func (t *transcript) writeAnswer(b *strings.Builder, i int) {
-	a2, has2 := t.answers[2]
-	a3, has3 := t.answers[3]
+func (t *transcript) writeReply(b *strings.Builder, i int) {
+	a2, has2 := t.replies[2]
+	a3, has3 := t.replies[3]
 	if has2 && has3 && a2[i] == a3[i] {
 		writeMarked(b, "  ", a2[i])
 		return
@@ -69,7 +69,7 @@ func readGolden(f *File) (map[string]*transcript, error) {
 	var t *transcript
 	for i, line := range strings.Split(string(src), "\n") {
 		if name, ok := strings.CutPrefix(line, "=== "); ok {
-			t = &transcript{answers: map[int][]string{2: nil, 3: nil}}
+			t = &transcript{replies: map[int][]string{2: nil, 3: nil}}
 			out[name] = t
 			continue
 		}
@@ -87,14 +87,14 @@ func readGolden(f *File) (map[string]*transcript, error) {
 func (t *transcript) addGoldenLine(mark, text string) {
 	if mark == "> " {
 		t.steps = append(t.steps, text)
-		for p := range t.answers {
-			t.answers[p] = append(t.answers[p], "")
+		for p := range t.replies {
+			t.replies[p] = append(t.replies[p], "")
 		}
 		return
 	}
-	for p := range t.answers {
+	for p := range t.replies {
 		if mark == "  " || mark == fmt.Sprintf("%d ", p) {
-			last := &t.answers[p][len(t.answers[p])-1]
+			last := &t.replies[p][len(t.replies[p])-1]
 			if *last != "" {
 				*last += "\n"
 			}
@@ -104,7 +104,7 @@ func (t *transcript) addGoldenLine(mark, text string) {
 }
 
 // stale tells why the golden transcript does not belong to the case as it stands, or "".
-func (t *transcript) stale(c *Case) string {
+func (t *transcript) staleReason(c *Case) string {
 	switch {
 	case t == nil:
 		return "the case has no golden"

@@ -52,12 +52,12 @@ func TestReadmeListsCommands(t *testing.T) {
 
 // listCommands writes a table of the commands by group, and a line of what Redis has beyond them.
 func listCommands(grammar sequences.Grammar, redis map[string]string) string {
-	groups, has := map[string][]string{}, map[string]bool{}
+	groups, supported := map[string][]string{}, map[string]bool{}
 	for i := range grammar {
 		c := &grammar[i]
-		has[strings.ReplaceAll(c.Name, " ", "|")], has[strings.ToLower(c.Words[0])] = true, true
-		if !slices.Contains(groups[c.Group], c.Words[0]) {
-			groups[c.Group] = append(groups[c.Group], c.Words[0])
+		supported[strings.ReplaceAll(c.Name, " ", "|")], supported[strings.ToLower(c.Tokens[0])] = true, true
+		if !slices.Contains(groups[c.Group], c.Tokens[0]) {
+			groups[c.Group] = append(groups[c.Group], c.Tokens[0])
 		}
 	}
 	var b strings.Builder
@@ -73,7 +73,7 @@ func listCommands(grammar sequences.Grammar, redis map[string]string) string {
 	var missing []string
 	for name := range redis {
 		container, _, isSub := strings.Cut(name, "|")
-		if !has[name] && (!isSub || has[container]) {
+		if !supported[name] && (!isSub || supported[container]) {
 			missing = append(missing, strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
 		}
 	}

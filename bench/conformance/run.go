@@ -48,10 +48,10 @@ func Run(t *testing.T, pool Pool, files []*File) {
 }
 
 func compareCase(t *testing.T, addr string, f *File, c *Case, want *transcript) {
-	if why := want.stale(c); why != "" {
-		t.Fatalf("%s: %s (record it with -rewrite)", goldenPath(f), why)
+	if reason := want.staleReason(c); reason != "" {
+		t.Fatalf("%s: %s (record it with -rewrite)", goldenPath(f), reason)
 	}
-	for _, resp := range c.Resp {
+	for _, resp := range c.Protocols {
 		found, err := differences(addr, resp, c, want)
 		if err != nil {
 			t.Fatalf("RESP%d: %v", resp, err)
@@ -77,7 +77,7 @@ func differences(addr string, resp int, c *Case, want *transcript) ([]difference
 	}
 	var out []difference
 	for i, text := range got {
-		if expected := want.answers[resp][i]; text != expected {
+		if expected := want.replies[resp][i]; text != expected {
 			out = append(out, difference{c.Steps[i], text, expected})
 		}
 	}
@@ -105,20 +105,20 @@ func Record(addr string, files []*File) error {
 }
 
 func recordCase(addr string, c *Case) (*transcript, error) {
-	t := &transcript{answers: map[int][]string{}}
+	t := &transcript{replies: map[int][]string{}}
 	for _, st := range c.Steps {
 		t.steps = append(t.steps, st.Source)
 	}
-	for _, resp := range c.Resp {
-		answers, err := runCase(addr, resp, c)
+	for _, resp := range c.Protocols {
+		replies, err := runCase(addr, resp, c)
 		if err != nil {
 			return nil, err
 		}
-		last := len(answers) - 1
-		if strings.Contains(answers[last], noReply) || strings.Contains(answers[last], extraReply) {
-			return nil, fmt.Errorf("line %d, RESP%d: %s: %s", c.Steps[last].Line, resp, c.Steps[last].Source, answers[last])
+		last := len(replies) - 1
+		if strings.Contains(replies[last], noReply) || strings.Contains(replies[last], extraReply) {
+			return nil, fmt.Errorf("line %d, RESP%d: %s: %s", c.Steps[last].Line, resp, c.Steps[last].Source, replies[last])
 		}
-		t.answers[resp] = answers
+		t.replies[resp] = replies
 	}
 	return t, nil
 }
@@ -128,12 +128,12 @@ func listedCommands(t *testing.T, pool Pool) map[string]bool {
 	t.Helper()
 	addr := <-pool
 	defer func() { pool <- addr }()
-	c, err := client.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	v, err := c.Do(replyLimit, "COMMAND", "LIST")
+	v, err := c.Do(replyTimeout, "COMMAND", "LIST")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -72,10 +72,10 @@ func oneCase(t *testing.T, src string) *Case {
 	return f.Cases[0]
 }
 
-func TestDifferencesAreFound(t *testing.T) {
+func TestDifferencesAreDetected(t *testing.T) {
 	good := map[string]string{"GET": "$1\r\nv\r\n", "SMEMBERS": "*2\r\n$1\r\na\r\n$1\r\nb\r\n"}
 	c := oneCase(t, "GET k\nunordered SMEMBERS s")
-	want := &transcript{answers: map[int][]string{2: {`"v"`, `*2 ["a" "b"]`}}}
+	want := &transcript{replies: map[int][]string{2: {`"v"`, `*2 ["a" "b"]`}}}
 	for name, x := range map[string]struct {
 		command, reply string
 		differs        int
@@ -105,7 +105,7 @@ func TestDifferencesAreFound(t *testing.T) {
 	}
 }
 
-func TestScanAllUnitesCalls(t *testing.T) {
+func TestScanAllDeduplicatesAndSorts(t *testing.T) {
 	addr := fakeServer(t, map[string]string{"SSCAN": "*2\r\n$1\r\n0\r\n*3\r\n$1\r\nb\r\n$1\r\na\r\n$1\r\nb\r\n"})
 	got, err := runCase(addr, 2, oneCase(t, "scanall SSCAN s 0"))
 	if err != nil {
@@ -124,9 +124,9 @@ func TestGoldenRoundTrip(t *testing.T) {
 	}
 	one := &transcript{
 		steps:   []string{"GET k", "send PING", "HGETALL h"},
-		answers: map[int][]string{2: {`"a\nb"`, "", "*2\n  \"f\"\n  \"> v\""}, 3: {`"a\nb"`, "", "%1\n  \"f\"\n  \"> v\""}},
+		replies: map[int][]string{2: {`"a\nb"`, "", "*2\n  \"f\"\n  \"> v\""}, 3: {`"a\nb"`, "", "%1\n  \"f\"\n  \"> v\""}},
 	}
-	two := &transcript{steps: []string{"GET k"}, answers: map[int][]string{3: {"_"}}}
+	two := &transcript{steps: []string{"GET k"}, replies: map[int][]string{3: {"_"}}}
 	if err := writeGolden(f, map[string]*transcript{"one": one, "two": two}); err != nil {
 		t.Fatal(err)
 	}
@@ -134,27 +134,27 @@ func TestGoldenRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for p, want := range one.answers {
-		if strings.Join(got["one"].answers[p], "|") != strings.Join(want, "|") {
-			t.Errorf("RESP%d: got %q, want %q", p, got["one"].answers[p], want)
+	for p, want := range one.replies {
+		if strings.Join(got["one"].replies[p], "|") != strings.Join(want, "|") {
+			t.Errorf("RESP%d: got %q, want %q", p, got["one"].replies[p], want)
 		}
 	}
-	if got["two"].answers[3][0] != "_" {
-		t.Errorf("case two: %v", got["two"].answers)
+	if got["two"].replies[3][0] != "_" {
+		t.Errorf("case two: %v", got["two"].replies)
 	}
-	if why := got["one"].stale(f.Cases[0]); why != "" {
-		t.Errorf("a fresh golden is stale: %s", why)
+	if reason := got["one"].staleReason(f.Cases[0]); reason != "" {
+		t.Errorf("a fresh golden is stale: %s", reason)
 	}
-	if got["two"].stale(f.Cases[0]) == "" || got["none"].stale(f.Cases[0]) == "" {
+	if got["two"].staleReason(f.Cases[0]) == "" || got["none"].staleReason(f.Cases[0]) == "" {
 		t.Error("a golden of another case is not stale")
 	}
 	f.Cases[0].Steps[0].Source = "GET other"
-	if got["one"].stale(f.Cases[0]) == "" {
+	if got["one"].staleReason(f.Cases[0]) == "" {
 		t.Error("a changed step is not stale")
 	}
 }
 
-func TestRecordRefusesWhatIsNoAnswer(t *testing.T) {
+func TestRecordRejectsUnreadReply(t *testing.T) {
 	dir := t.TempDir()
 	addr := fakeServer(t, map[string]string{"GET": "+a\r\n+b\r\n"})
 	f, err := parseFile(filepath.Join(dir, "x.case"), "=== one\nresp 2\nGET k\n")

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	replyLimit   = 10 * time.Second       // a reply that takes longer is reported as missing
-	blockLimit   = 500 * time.Millisecond // how long async waits to see its client blocked
-	settleLimit  = 200 * time.Millisecond // how long a case waits for the previous one's connections to be gone
-	pendingWait  = 20 * time.Millisecond  // how long pending gives a reply to arrive
-	pollInterval = time.Millisecond
-	maxScanCalls = 100_000 // a cursor that never comes back to 0 is a defect, not an endless test
+	replyTimeout      = 10 * time.Second       // a reply that takes longer is reported as missing
+	blockTimeout      = 500 * time.Millisecond // how long async waits to see its client blocked
+	disconnectTimeout = 200 * time.Millisecond // how long a case waits for the previous one's connections to be gone
+	pendingWait       = 20 * time.Millisecond  // how long pending gives a reply to arrive
+	pollInterval      = time.Millisecond
+	maxScanCalls      = 100_000 // a cursor that never comes back to 0 is a defect, not an endless test
 )
 
 // A session runs one case in one protocol on its own connections.
@@ -31,7 +31,7 @@ type session struct {
 	clients map[int]*client.Conn
 	control *client.Conn
 	vars    map[string]string
-	raw     bool // bytes were sent by hand: the state of the connections is unknown at the end
+	sentRaw bool // bytes were sent by hand: the state of the connections is unknown at the end
 }
 
 // What a transcript says of a step that got no reply, and of a case that left one unread. No golden may hold them.
@@ -74,7 +74,7 @@ func (s *session) close() {
 
 // reset empties the server and waits, for a bounded time, until the previous case's connections are gone.
 func (s *session) reset() error {
-	for end := time.Now().Add(settleLimit); ; time.Sleep(pollInterval) {
+	for end := time.Now().Add(disconnectTimeout); ; time.Sleep(pollInterval) {
 		n, err := s.clientsInfo("connected_clients")
 		if err != nil {
 			return err
@@ -84,12 +84,12 @@ func (s *session) reset() error {
 		}
 	}
 	for _, cmd := range [][]string{{"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}} {
-		v, err := s.control.Do(replyLimit, cmd...)
+		v, err := s.control.Do(replyTimeout, cmd...)
 		if err != nil {
 			return err
 		}
 		if bytes.HasPrefix(v.Text, []byte("NOAUTH")) {
-			return s.dropPassword()
+			return s.clearPassword()
 		}
 	}
 	return nil
@@ -98,9 +98,9 @@ func (s *session) reset() error {
 // casePassword is the only password that cases set: one that broke off may have left it behind.
 const casePassword = "secret"
 
-func (s *session) dropPassword() error {
+func (s *session) clearPassword() error {
 	for _, cmd := range [][]string{{"AUTH", casePassword}, {"CONFIG", "SET", "requirepass", ""}, {"FLUSHALL"}} {
-		v, err := s.control.Do(replyLimit, cmd...)
+		v, err := s.control.Do(replyTimeout, cmd...)
 		if err == nil && v.Kind == client.Error {
 			err = fmt.Errorf("%s answered %s", cmd[0], v.Format())
 		}
@@ -116,13 +116,13 @@ func (s *session) client(n int) (*client.Conn, error) {
 	if c := s.clients[n]; c != nil {
 		return c, nil
 	}
-	c, err := client.Dial(s.addr, replyLimit)
+	c, err := client.Dial(s.addr, replyTimeout)
 	if err != nil {
 		return nil, err
 	}
 	s.clients[n] = c
 	if s.resp == 3 {
-		v, err := c.Do(replyLimit, "HELLO", "3")
+		v, err := c.Do(replyTimeout, "HELLO", "3")
 		if err != nil {
 			return nil, err
 		}
@@ -151,7 +151,7 @@ func (s *session) step(st *Step) (string, error) {
 		}
 		return "(nothing)", nil
 	case OpRaw:
-		s.raw = true
+		s.sentRaw = true
 		args, err := s.expandArgs(st.Args)
 		if err != nil {
 			return "", err
@@ -179,7 +179,7 @@ func (s *session) readReplies(c *client.Conn, st *Step) (string, error) {
 }
 
 func (s *session) readOne(c *client.Conn, st *Step) (string, error) {
-	v, err := c.Read(replyLimit)
+	v, err := c.Read(replyTimeout)
 	if isClosed(err) {
 		return "(closed)", nil
 	}
@@ -190,7 +190,7 @@ func (s *session) readOne(c *client.Conn, st *Step) (string, error) {
 		s.vars[name] = string(v.Text)
 		v = masked(v)
 	}
-	return st.Shape.show(v), nil
+	return st.Shape.render(v), nil
 }
 
 // send writes a command; for async it then waits until INFO counts one more blocked client or a reply is there.
@@ -206,7 +206,7 @@ func (s *session) send(c *client.Conn, st *Step) error {
 	if err := c.Send(args...); err != nil {
 		return err
 	}
-	for end := time.Now().Add(blockLimit); time.Now().Before(end); {
+	for end := time.Now().Add(blockTimeout); time.Now().Before(end); {
 		if c.Ready(pollInterval) {
 			return nil
 		}
@@ -245,11 +245,11 @@ func (s *session) command(c *client.Conn, st *Step) (string, error) {
 func (s *session) expandArgs(toks []token) ([][]byte, error) {
 	var out [][]byte
 	for _, t := range toks {
-		words, err := expand(t, s.vars)
+		expanded, err := expand(t, s.vars)
 		if err != nil {
 			return nil, err
 		}
-		for _, w := range words {
+		for _, w := range expanded {
 			out = append(out, []byte(w))
 		}
 	}
@@ -263,10 +263,10 @@ func (s *session) scanAll(c *client.Conn, st *Step) (string, error) {
 		return "", err
 	}
 	name := strings.ToUpper(string(args[0]))
-	at, width := 2, 1
+	cursorIndex, width := 2, 1
 	switch name {
 	case "SCAN":
-		at = 1
+		cursorIndex = 1
 	case "HSCAN", "ZSCAN":
 		width = 2
 	}
@@ -275,7 +275,7 @@ func (s *session) scanAll(c *client.Conn, st *Step) (string, error) {
 		if err := c.Send(args...); err != nil {
 			return "", err
 		}
-		v, err := c.Read(replyLimit)
+		v, err := c.Read(replyTimeout)
 		if err != nil {
 			return "", err
 		}
@@ -290,15 +290,15 @@ func (s *session) scanAll(c *client.Conn, st *Step) (string, error) {
 			}
 			found[text] = true
 		}
-		args[at] = v.Elems[0].Text
-		if string(args[at]) == "0" {
-			return showFound(found), nil
+		args[cursorIndex] = v.Elems[0].Text
+		if string(args[cursorIndex]) == "0" {
+			return renderScanned(found), nil
 		}
 	}
 	return "", errors.New("the cursor did not come back to 0")
 }
 
-func showFound(found map[string]bool) string {
+func renderScanned(found map[string]bool) string {
 	out := make([]string, 0, len(found))
 	for text := range found {
 		out = append(out, "  "+text)
@@ -309,7 +309,7 @@ func showFound(found map[string]bool) string {
 
 // extraReplies finds replies that no step read: a PING on each connection must be answered by its own reply first.
 func (s *session) extraReplies() string {
-	if s.raw {
+	if s.sentRaw {
 		return ""
 	}
 	nonce := "end-of-case"
@@ -317,7 +317,7 @@ func (s *session) extraReplies() string {
 		if c.Send([]byte("PING"), []byte(nonce)) != nil {
 			continue
 		}
-		v, err := c.Read(replyLimit)
+		v, err := c.Read(replyTimeout)
 		if err != nil {
 			continue // closed, blocked or told not to reply: nothing can follow
 		}
@@ -340,11 +340,11 @@ func (s *session) clientsInfo(field string) (int, error) {
 	err := errors.New("no control connection")
 	for attempt := 0; err != nil && attempt < 2; attempt++ {
 		if s.control == nil {
-			if s.control, err = client.Dial(s.addr, replyLimit); err != nil {
+			if s.control, err = client.Dial(s.addr, replyTimeout); err != nil {
 				return 0, err
 			}
 		}
-		if v, err = s.control.Do(replyLimit, "INFO", "clients"); err != nil {
+		if v, err = s.control.Do(replyTimeout, "INFO", "clients"); err != nil {
 			_ = s.control.Close()
 			s.control = nil
 		}

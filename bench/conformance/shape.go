@@ -11,18 +11,18 @@ import (
 )
 
 // show renders a reply for comparison. Error replies are never masked or sorted: their text is the behaviour.
-func (s shape) show(v client.Value) string {
+func (s shape) render(v client.Value) string {
 	if v.Kind == client.Error {
 		return hide(s.hide, v).Format()
 	}
 	v = hide(s.hide, v)
 	switch {
 	case s.slack > 0:
-		return s.showNear(v)
+		return s.renderNear(v)
 	case s.grep != nil:
-		return s.showMatches(v)
+		return s.renderMatches(v)
 	case s.size:
-		return showSize(v)
+		return renderSize(v)
 	}
 	if s.unordered {
 		v = sorted(v, 1)
@@ -36,7 +36,7 @@ func (s shape) show(v client.Value) string {
 	return v.Format()
 }
 
-func (s shape) showNear(v client.Value) string {
+func (s shape) renderNear(v client.Value) string {
 	n, err := strconv.ParseInt(string(v.Text), 10, 64)
 	if err == nil && n <= s.near && n >= s.near-s.slack {
 		return fmt.Sprintf("%c~%d", v.Kind, s.near)
@@ -45,7 +45,7 @@ func (s shape) showNear(v client.Value) string {
 }
 
 // showMatches lists the distinct matches of the pattern in all strings of v, sorted.
-func (s shape) showMatches(v client.Value) string {
+func (s shape) renderMatches(v client.Value) string {
 	found := map[string]bool{}
 	eachScalar(&v, func(leaf *client.Value) {
 		text := string(leaf.Text)
@@ -64,7 +64,7 @@ func (s shape) showMatches(v client.Value) string {
 	return strings.Join(append([]string{string(v.Kind) + "matches"}, out...), "\n")
 }
 
-func showSize(v client.Value) string {
+func renderSize(v client.Value) string {
 	if v.Nil {
 		return v.Format()
 	}

@@ -45,7 +45,7 @@ func TestShapes(t *testing.T) {
 		"grep verbatim":           {shape{grep: regexp.MustCompile(`(?m)^#`)}, client.Value{Kind: client.Verbatim, Text: []byte("txt:# x")}, "=matches\n  \"#\""},
 		"shaping keeps the value": {shape{}, abc, `*3 ["c" "a" "b"]`},
 	} {
-		if got := c.shape.show(c.in); got != c.want {
+		if got := c.shape.render(c.in); got != c.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func words(t *testing.T, line string, vars map[string]string) []string {
+func expandLine(t *testing.T, line string, vars map[string]string) []string {
 	t.Helper()
 	toks, err := tokenize(line)
 	if err != nil {
@@ -37,13 +37,13 @@ func TestTokenize(t *testing.T) {
 		`SET "%rep(a,3)" $none 100%`: {"SET", "%rep(a,3)", "$none", "100%"},
 		`EVALSHA $sha "$sha"`:        {"EVALSHA", "caught", "$sha"},
 	} {
-		if got := words(t, line, map[string]string{"sha": "caught"}); !reflect.DeepEqual(got, want) {
+		if got := expandLine(t, line, map[string]string{"sha": "caught"}); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
 }
 
-func TestTokenizeRefuses(t *testing.T) {
+func TestTokenizeRejectsInvalidInput(t *testing.T) {
 	for _, line := range []string{`SET "a`, `SET 'a`, `SET "a"b`, `SET "\x1"`, `SET "\xzz"`} {
 		if toks, err := tokenize(line); err == nil {
 			t.Errorf("%s: got %v", line, toks)
@@ -56,7 +56,7 @@ func TestTokenizeRefuses(t *testing.T) {
 	}
 }
 
-func TestParseFileRefuses(t *testing.T) {
+func TestParseFileRejectsInvalidInput(t *testing.T) {
 	for src, part := range map[string]string{
 		"GET k":                         "before the first case",
 		"=== a\nGET k\n=== a\nGET k":    "a second case",
@@ -90,13 +90,13 @@ func TestParseFile(t *testing.T) {
 		t.Fatalf("got %+v", f)
 	}
 	one, two := f.Cases[0], f.Cases[1]
-	if !reflect.DeepEqual(one.Resp, []int{2}) || !reflect.DeepEqual(one.Needs, []string{"sort", "get"}) {
+	if !reflect.DeepEqual(one.Protocols, []int{2}) || !reflect.DeepEqual(one.Needs, []string{"sort", "get"}) {
 		t.Errorf("case one: %+v", one)
 	}
 	if st := one.Steps[0]; st.Client != 2 || !st.Shape.unordered || st.Line != 5 || st.Args[0].text != "SMEMBERS" {
 		t.Errorf("step: %+v", st)
 	}
-	if !reflect.DeepEqual(two.Resp, []int{2, 3}) || two.Steps[0].Args[0].text != "get" {
+	if !reflect.DeepEqual(two.Protocols, []int{2, 3}) || two.Steps[0].Args[0].text != "get" {
 		t.Errorf("case two: %+v", two)
 	}
 }

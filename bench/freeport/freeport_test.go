@@ -23,7 +23,7 @@ func TestFind(t *testing.T) {
 }
 
 // A port that somebody has, if only by UDP, is passed over.
-func TestFindPassesOver(t *testing.T) {
+func TestFindSkipsUsedPorts(t *testing.T) {
 	ports, err := Find(1)
 	if err != nil {
 		t.Fatal(err)

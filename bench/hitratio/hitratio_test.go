@@ -19,12 +19,12 @@ var (
 )
 
 const (
-	keys      = 1_000_000
-	valueSize = 100
-	batch     = 256 // requests in one pipeline
-	patience  = time.Minute
+	keys         = 1_000_000
+	valueSize    = 100
+	batch        = 256 // requests in one pipeline
+	replyTimeout = time.Minute
 	// worse is by how much less may be found than in redis-server: what chance does to a short run.
-	worse = 0.01
+	tolerance = 0.01
 )
 
 func TestHitRatio(t *testing.T) {
@@ -34,7 +34,7 @@ func TestHitRatio(t *testing.T) {
 			const tries = 5
 			for try := 1; ; try++ {
 				redis, troupe := compare(t, policy)
-				if troupe >= redis-worse {
+				if troupe >= redis-tolerance {
 					return
 				}
 				if try == tries {
@@ -61,7 +61,7 @@ func compare(t *testing.T, policy string) (redis, troupe float64) {
 			wanted[i] = "key:" + strconv.FormatUint(zipf.Uint64()*2654435761%keys, 10)
 		}
 		for _, c := range servers {
-			c.ask(wanted, n >= *requests/2) // until then it fills up
+			c.request(wanted, n >= *requests/2) // until then it fills up
 		}
 	}
 	redis, troupe = servers[0].ratio(), servers[1].ratio()
@@ -72,14 +72,14 @@ func compare(t *testing.T, policy string) (redis, troupe float64) {
 
 // cache is a server that is used as one.
 type cache struct {
-	t           *testing.T
-	conn        *client.Conn
-	asked, hits int
+	t              *testing.T
+	conn           *client.Conn
+	requests, hits int
 }
 
 func newCache(t *testing.T, addr, policy string) *cache {
 	t.Helper()
-	conn, err := client.Dial(addr, patience)
+	conn, err := client.Dial(addr, replyTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,17 +93,17 @@ func newCache(t *testing.T, addr, policy string) *cache {
 
 func (c *cache) do(args ...string) string {
 	c.t.Helper()
-	v, err := c.conn.Do(patience, args...)
+	v, err := c.conn.Do(replyTimeout, args...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	return v.Format()
 }
 
-func (c *cache) ratio() float64 { return float64(c.hits) / float64(c.asked) }
+func (c *cache) ratio() float64 { return float64(c.hits) / float64(c.requests) }
 
 // ask asks for keys, and sets those that are not there.
-func (c *cache) ask(wanted []string, counts bool) {
+func (c *cache) request(wanted []string, counts bool) {
 	c.t.Helper()
 	var gets, sets []byte
 	for _, key := range wanted {
@@ -122,7 +122,7 @@ func (c *cache) ask(wanted []string, counts bool) {
 		}
 	}
 	if counts {
-		c.asked, c.hits = c.asked+len(wanted), c.hits+len(wanted)-missed
+		c.requests, c.hits = c.requests+len(wanted), c.hits+len(wanted)-missed
 	}
 }
 
@@ -136,7 +136,7 @@ func (c *cache) pipeline(commands []byte, n int) []client.Value {
 	replies := make([]client.Value, n)
 	for i := range replies {
 		var err error
-		if replies[i], err = c.conn.Read(patience); err != nil {
+		if replies[i], err = c.conn.Read(replyTimeout); err != nil {
 			c.t.Fatal(err)
 		}
 	}

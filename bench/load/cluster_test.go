@@ -38,7 +38,7 @@ func tinyCluster(c *target.Started) Config {
 
 // TestEveryWorkloadOnAClusterBesideBothPeers: slot-aware clients with hash tags,
 // as a Redis Cluster wants them, on both clusters and on the single server.
-func TestEveryWorkloadOnAClusterBesideBothPeers(t *testing.T) {
+func TestEveryWorkloadOnClusterWithBothPeers(t *testing.T) {
 	c := liveCluster(t)
 	cfg := tinyCluster(c)
 	cfg.Addrs = cfg.Addrs[:1] // the others are found
@@ -81,7 +81,7 @@ func TestEveryWorkloadOnAClusterBesideBothPeers(t *testing.T) {
 }
 
 // TestClusterPeerOfOneServer: the target gets the plain load, the peer what it takes.
-func TestClusterPeerOfOneServer(t *testing.T) {
+func TestClusterPeerWithStandaloneTarget(t *testing.T) {
 	server := liveTarget(t)
 	cfg := tiny(server.Addr)
 	cfg.Workloads, cfg.Pipelines, cfg.Rounds = []string{"SET", "MGET", "EXEC"}, []int{2}, 1
@@ -107,7 +107,7 @@ func TestClusterPeerOfOneServer(t *testing.T) {
 }
 
 // TestWhatARedisClusterRefusesSaysWhatToGive.
-func TestWhatARedisClusterRefusesSaysWhatToGive(t *testing.T) {
+func TestRedisClusterErrorsSuggestFlags(t *testing.T) {
 	c := liveCluster(t)
 	for want, change := range map[string]func(*Config){
 		"its clients must be --slot-aware":            func(c *Config) { c.Workloads = []string{"SET"} },
@@ -121,7 +121,7 @@ func TestWhatARedisClusterRefusesSaysWhatToGive(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 	}
-	cfg := tiny(standIn(t, func([]string) string { return "+OK\r\n" }).Addr)
+	cfg := tiny(fakeServer(t, func([]string) string { return "+OK\r\n" }).Addr)
 	cfg.SlotAware = true
 	err := Run(context.Background(), cfg, &bytes.Buffer{}, &bytes.Buffer{})
 	if err == nil || !strings.Contains(err.Error(), "CLUSTER SLOTS at") {
@@ -129,7 +129,7 @@ func TestWhatARedisClusterRefusesSaysWhatToGive(t *testing.T) {
 	}
 }
 
-func TestWatchOfACluster(t *testing.T) {
+func TestWatchCluster(t *testing.T) {
 	c := liveCluster(t)
 	cfg := tinyCluster(c)
 	cfg.SlotAware, cfg.HashTags = true, true
@@ -151,8 +151,8 @@ func TestWatchOfACluster(t *testing.T) {
 }
 
 // TestWatchGoesOnThroughErrors and says what they were.
-func TestWatchGoesOnThroughErrors(t *testing.T) {
-	server := standIn(t, func(args []string) string {
+func TestWatchContinuesThroughErrors(t *testing.T) {
+	server := fakeServer(t, func(args []string) string {
 		if args[0] == "GET" {
 			return "$-1\r\n"
 		}
@@ -169,7 +169,7 @@ func TestWatchGoesOnThroughErrors(t *testing.T) {
 	}
 }
 
-func TestWatchTakesGetAndSetOfAll(t *testing.T) {
+func TestWatchDefaultsToGetAndSet(t *testing.T) {
 	c := DefaultConfig()
 	timed, err := c.watchWorkloads()
 	if err != nil || len(timed) != 2 || timed[0].Name != "GET" || timed[1].Name != "SET" || c.Workloads[0] != "all" {
@@ -177,7 +177,7 @@ func TestWatchTakesGetAndSetOfAll(t *testing.T) {
 	}
 }
 
-func TestWroteTakesOwnAndCommonCounts(t *testing.T) {
+func TestCheckKeyCount(t *testing.T) {
 	for _, c := range []struct {
 		before, after []int64
 		ok            bool

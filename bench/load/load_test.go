@@ -194,7 +194,7 @@ func TestRedisBenchmarkDrawsEachKey(t *testing.T) {
 	}
 }
 
-func TestRedisBenchmarkByTime(t *testing.T) {
+func TestRedisBenchmarkWithDuration(t *testing.T) {
 	requireTools(t, "redis-benchmark")
 	server := liveTarget(t)
 	c := tiny(server.Addr)
@@ -231,7 +231,7 @@ func TestServerWithDataIsLeftAlone(t *testing.T) {
 }
 
 // TestARunLeavesNoKeys, whoever sent them; others' keys stay.
-func TestARunLeavesNoKeys(t *testing.T) {
+func TestRunDeletesItsKeys(t *testing.T) {
 	requireTools(t, "redis-benchmark")
 	server := liveTarget(t)
 	for _, driver := range []string{DriverBuiltin, DriverRedisBenchmark} {
@@ -247,7 +247,7 @@ func TestARunLeavesNoKeys(t *testing.T) {
 }
 
 // standIn is an empty server that answers its load as the test says.
-func standIn(t *testing.T, load func(args []string) string) *resptest.Server {
+func fakeServer(t *testing.T, load func(args []string) string) *resptest.Server {
 	return resptest.Start(t, 0, func(args []string) string {
 		switch args[0] {
 		case "PING":
@@ -265,7 +265,7 @@ func standIn(t *testing.T, load func(args []string) string) *resptest.Server {
 	})
 }
 
-func TestWrongAnswersFailTheRun(t *testing.T) {
+func TestBadRepliesFailTheRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		workload string
 		answer   func([]string) string
@@ -277,7 +277,7 @@ func TestWrongAnswersFailTheRun(t *testing.T) {
 		"fill":      {"fill", func([]string) string { return "+OK\r\n" }, "200 keys were written, but the server holds 0 more"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := tiny(standIn(t, c.answer).Addr)
+			cfg := tiny(fakeServer(t, c.answer).Addr)
 			cfg.Workloads = []string{c.workload}
 			cfg.Out = filepath.Join(t.TempDir(), "r.json")
 			var stdout bytes.Buffer
@@ -292,9 +292,9 @@ func TestWrongAnswersFailTheRun(t *testing.T) {
 	}
 }
 
-func TestInterruptedRunShowsWhatIsFinished(t *testing.T) {
+func TestInterruptedRunReportsFinishedRows(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	server := standIn(t, func(args []string) string {
+	server := fakeServer(t, func(args []string) string {
 		if args[0] == "INCR" {
 			cancel()
 			return ""
@@ -315,7 +315,7 @@ func TestInterruptedRunShowsWhatIsFinished(t *testing.T) {
 }
 
 func TestPasswordIsNotReported(t *testing.T) {
-	server := standIn(t, func([]string) string { return "+OK\r\n" })
+	server := fakeServer(t, func([]string) string { return "+OK\r\n" })
 	c := tiny(server.Addr)
 	c.Workloads, c.Password = []string{"SET"}, "hush-hush"
 	c.Out = filepath.Join(t.TempDir(), "r.json")
@@ -333,7 +333,7 @@ func TestPasswordIsNotReported(t *testing.T) {
 }
 
 func TestRunErrorsSayWhatToDo(t *testing.T) {
-	server := standIn(t, func([]string) string { return "+OK\r\n" })
+	server := fakeServer(t, func([]string) string { return "+OK\r\n" })
 	for name, c := range map[string]struct {
 		change func(*Config)
 		want   string
@@ -398,7 +398,7 @@ func TestValidateNamesTheFlag(t *testing.T) {
 	}
 }
 
-func TestPlanKeepsOrderAndDropsRepeats(t *testing.T) {
+func TestPlanKeepsOrderAndDropsDuplicates(t *testing.T) {
 	c := DefaultConfig()
 	c.Workloads = []string{"zadd", "idle", "GET", "Zadd", "all"}
 	timed, fill, idle, err := c.plan(c.shape())
@@ -420,7 +420,7 @@ func TestProgressOnATerminalRefreshesOneLine(t *testing.T) {
 	}
 }
 
-func TestCommandsOfOnesOwnAreMeasured(t *testing.T) {
+func TestCustomCommandsAreMeasured(t *testing.T) {
 	server := liveTarget(t)
 	c := tiny(server.Addr)
 	c.Workloads, c.Commands = nil, []string{"DBSIZE", "GETRANGE key:__rand_int__ 0 1"}

@@ -11,7 +11,7 @@ import (
 
 // TestProgressAtATerminal: as long as a run goes on, a person sees one line, which no
 // terminal breaks into two.
-func TestProgressAtATerminal(t *testing.T) {
+func TestProgressFitsOneTerminalLine(t *testing.T) {
 	const columns = 60
 	c := tiny(liveTarget(t).Addr)
 	c.Workloads = []string{"GET"}

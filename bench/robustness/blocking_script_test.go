@@ -17,13 +17,13 @@ import (
 // TestBlockingLikeRedis: which client is served what, by random scripts that one
 // client after the other plays. After each step the same clients must be
 // blocked, and those that no longer are must have heard the same.
-func TestBlockingLikeRedis(t *testing.T) {
-	first := random(t)
+func TestBlockingMatchesRedis(t *testing.T) {
+	first := testSeed(t)
 	oracle := target.StartRedis(t).Addr
 	addr := startNode(t).Addr
 	served := 0
 	for i := range uint64(*scripts) {
-		served += playBlocking(t, oracle, addr, first+i)
+		served += compareBlockingScript(t, oracle, addr, first+i)
 		if t.Failed() {
 			return
 		}
@@ -36,7 +36,7 @@ func TestBlockingLikeRedis(t *testing.T) {
 const blockingClients = 6
 
 // stage is a server on which a script is played.
-type stage struct {
+type scriptServer struct {
 	addr    string
 	control *client.Conn
 	monitor *client.Conn // looks at the others, also while control is in MULTI
@@ -44,9 +44,9 @@ type stage struct {
 	ids     [blockingClients]string
 }
 
-func newStage(t *testing.T, addr string) *stage {
+func newScriptServer(t *testing.T, addr string) *scriptServer {
 	t.Helper()
-	s := &stage{addr: addr, control: dial(t, addr), monitor: dial(t, addr)}
+	s := &scriptServer{addr: addr, control: dial(t, addr), monitor: dial(t, addr)}
 	do(t, s.control, "FLUSHALL")
 	for i := range s.clients {
 		s.connect(t, i)
@@ -54,14 +54,14 @@ func newStage(t *testing.T, addr string) *stage {
 	return s
 }
 
-func (s *stage) connect(t *testing.T, i int) {
+func (s *scriptServer) connect(t *testing.T, i int) {
 	t.Helper()
 	s.clients[i] = dial(t, s.addr)
 	do(t, s.clients[i], "CLIENT", "SETNAME", fmt.Sprintf("c%d", i))
 	s.ids[i] = strings.TrimPrefix(do(t, s.clients[i], "CLIENT", "ID"), ":")
 }
 
-func (s *stage) close() {
+func (s *scriptServer) close() {
 	_ = s.control.Close()
 	_ = s.monitor.Close()
 	for _, c := range s.clients {
@@ -72,10 +72,10 @@ func (s *stage) close() {
 var blockedLine = regexp.MustCompile(`name=c(\d) .* flags=[a-zA-Z]*b[a-zA-Z]* `)
 
 // blocked tells which clients the server lists as blocked.
-func (s *stage) blocked(t *testing.T) map[int]bool {
+func (s *scriptServer) blocked(t *testing.T) map[int]bool {
 	t.Helper()
 	set := map[int]bool{}
-	for _, m := range blockedLine.FindAllStringSubmatch(s.list(t), -1) {
+	for _, m := range blockedLine.FindAllStringSubmatch(s.clientList(t), -1) {
 		set[int(m[1][0]-'0')] = true
 	}
 	return set
@@ -84,13 +84,13 @@ func (s *stage) blocked(t *testing.T) map[int]bool {
 // step is one move of a script: a command of the control connection, or one of a
 // client that may block, or the end of a client.
 type step struct {
-	client  int // -1: control
-	leaves  bool
-	command []string
+	client      int // -1: control
+	disconnects bool
+	command     []string
 }
 
 func (s step) String() string {
-	if s.leaves {
+	if s.disconnects {
 		return fmt.Sprintf("%d leaves", s.client)
 	}
 	return fmt.Sprintf("%d: %s", s.client, strings.Join(s.command, " "))
@@ -98,40 +98,40 @@ func (s step) String() string {
 
 // playBlocking plays a script on both servers and returns how many clients were
 // served.
-func playBlocking(t *testing.T, oracle, addr string, seed uint64) (served int) {
+func compareBlockingScript(t *testing.T, oracle, addr string, seed uint64) (served int) {
 	t.Helper()
 	const steps = 50
 	r := rand.New(rand.NewPCG(seed, 1))
 	keys := spreadKeys("b", 5, 16)
-	want, got := newStage(t, oracle), newStage(t, addr)
+	want, got := newScriptServer(t, oracle), newScriptServer(t, addr)
 	defer want.close()
 	defer got.close()
 	waiting := map[int]bool{}
 	var log []string
-	fail := func(what string, args ...any) {
-		t.Errorf("-seed %d -scripts 1:\n%s\n%s", seed, strings.Join(log, "\n"), fmt.Sprintf(what, args...))
+	fail := func(format string, args ...any) {
+		t.Errorf("-seed %d -scripts 1:\n%s\n%s", seed, strings.Join(log, "\n"), fmt.Sprintf(format, args...))
 	}
 	// Each command stands for itself, also those of one row: a client that is
 	// served by BLMOVE is served after the reply to the push, so that only
 	// what comes once it was served is in one order on both servers.
-	turn := func(s step) bool {
+	runOnBoth := func(s step) bool {
 		log = append(log, s.String())
-		if a, b := want.play(t, s), got.play(t, s); a != b {
+		if a, b := want.runStep(t, s), got.runStep(t, s); a != b {
 			fail("redis answers %s, troupe %s", a, b)
 			return false
 		}
-		if s.client >= 0 && !s.leaves {
+		if s.client >= 0 && !s.disconnects {
 			waiting[s.client] = true
 		}
 		now := want.blocked(t)
-		for end := time.Now().Add(limit); !maps.Equal(now, got.blocked(t)); {
+		for end := time.Now().Add(waitTimeout); !maps.Equal(now, got.blocked(t)); {
 			if time.Now().After(end) {
 				fail("redis blocks %v, troupe %v", now, got.blocked(t))
 				return false
 			}
 		}
 		for _, c := range slices.Sorted(maps.Keys(waiting)) {
-			if now[c] || s.leaves && c == s.client {
+			if now[c] || s.disconnects && c == s.client {
 				continue
 			}
 			a, b := receive(t, want.clients[c]), receive(t, got.clients[c])
@@ -146,7 +146,7 @@ func playBlocking(t *testing.T, oracle, addr string, seed uint64) (served int) {
 	}
 	for range steps {
 		for _, s := range blockingSteps(r, keys, waiting) {
-			if !turn(s) {
+			if !runOnBoth(s) {
 				return served
 			}
 		}
@@ -155,11 +155,11 @@ func playBlocking(t *testing.T, oracle, addr string, seed uint64) (served int) {
 }
 
 // play does a step; what the control connection hears is returned.
-func (s *stage) play(t *testing.T, st step) string {
+func (s *scriptServer) runStep(t *testing.T, st step) string {
 	t.Helper()
-	if st.leaves {
+	if st.disconnects {
 		_ = s.clients[st.client].Close()
-		s.awaitGone(t, st.client)
+		s.awaitDisconnect(t, st.client)
 		s.connect(t, st.client)
 		return ""
 	}
@@ -168,33 +168,33 @@ func (s *stage) play(t *testing.T, st step) string {
 		s.awaitCommand(t, st.client, strings.ToLower(st.command[0]))
 		return ""
 	}
-	words := slices.Clone(st.command)
-	if words[0] == "CLIENT" {
-		words[2] = s.ids[words[2][0]-'0']
+	args := slices.Clone(st.command)
+	if args[0] == "CLIENT" {
+		args[2] = s.ids[args[2][0]-'0']
 	}
-	return do(t, s.control, words...)
+	return do(t, s.control, args...)
 }
 
-func (s *stage) list(t *testing.T) string {
+func (s *scriptServer) clientList(t *testing.T) string {
 	t.Helper()
-	v, err := s.monitor.Do(limit, "CLIENT", "LIST")
+	v, err := s.monitor.Do(waitTimeout, "CLIENT", "LIST")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return string(v.Text)
 }
 
-func (s *stage) awaitGone(t *testing.T, i int) {
+func (s *scriptServer) awaitDisconnect(t *testing.T, i int) {
 	t.Helper()
 	eventually(t, "the server sees that the client has left", func() bool {
-		return !strings.Contains(s.list(t), fmt.Sprintf("name=c%d ", i))
+		return !strings.Contains(s.clientList(t), fmt.Sprintf("name=c%d ", i))
 	})
 }
 
-func (s *stage) awaitCommand(t *testing.T, i int, name string) {
+func (s *scriptServer) awaitCommand(t *testing.T, i int, name string) {
 	t.Helper()
 	line := regexp.MustCompile(fmt.Sprintf(`name=c%d .* cmd=%s `, i, name))
-	eventually(t, "the server has read the command", func() bool { return line.MatchString(s.list(t)) })
+	eventually(t, "the server has read the command", func() bool { return line.MatchString(s.clientList(t)) })
 }
 
 // Commands that may block, and rows of others; A, B and C stand for any of four
@@ -203,11 +203,11 @@ func (s *stage) awaitCommand(t *testing.T, i int, name string) {
 // it: redis-server serves one key to the end, then the next; here, where the keys
 // lie in different shards, either may be first.
 var (
-	waits = []string{
+	blockingCommands = []string{
 		"BLPOP A 0", "BLPOP A B 0", "BLPOP A B C 0", "BRPOP A B 0", "BLMOVE A D LEFT RIGHT 0", "BLMOVE A D RIGHT LEFT 0",
 		"BRPOPLPUSH A D 0", "BZPOPMIN A B 0", "BZPOPMAX A 0", "BLPOP A A 0",
 	}
-	pushes = []string{
+	controlCommands = []string{
 		"LPUSH A 1", "RPUSH A 1 2 3", "RPUSH A 1 2", "ZADD A 1 x", "ZADD A 1 x 2 y", "SET A string", "DEL A B C",
 		"MULTI;RPUSH A 1 2;LPUSH A 3;EXEC", "MULTI;RPUSH A 1;DEL A;EXEC", "MULTI;RPUSH A 1;DEL A;ZADD A 1 x;EXEC",
 		"MULTI;LPUSH A 1;LPUSH A 2;EXEC", "MULTI;BLPOP A B 0;EXEC", "LPUSHX A 7", "RPUSH D 8", "LPOP D", "LRANGE D 0 -1", "LLEN A", "LRANGE A 0 -1", "ZRANGE A 0 -1",
@@ -225,28 +225,28 @@ func blockingSteps(r *rand.Rand, keys []string, waiting map[int]bool) []step {
 	for _, name := range []string{"A", "B", "C"} {
 		chosen[name] = keys[r.IntN(last)]
 	}
-	fill := func(template string) []string {
-		words := strings.Split(template, " ")
-		for i, w := range words {
+	expand := func(template string) []string {
+		args := strings.Split(template, " ")
+		for i, w := range args {
 			switch w {
 			case "A", "B", "C", "D":
-				words[i] = chosen[w]
+				args[i] = chosen[w]
 			case "client":
-				words[i] = fmt.Sprint(r.IntN(blockingClients))
+				args[i] = fmt.Sprint(r.IntN(blockingClients))
 			}
 		}
-		return words
+		return args
 	}
 	client := r.IntN(blockingClients)
 	switch n := r.IntN(20); {
 	case n < 9 && !waiting[client]:
-		return []step{{client: client, command: fill(waits[r.IntN(len(waits))])}}
+		return []step{{client: client, command: expand(blockingCommands[r.IntN(len(blockingCommands))])}}
 	case n < 10 && waiting[client]:
-		return []step{{client: client, leaves: true}}
+		return []step{{client: client, disconnects: true}}
 	}
-	var row []step
-	for _, template := range strings.Split(pushes[r.IntN(len(pushes))], ";") {
-		row = append(row, step{client: -1, command: fill(template)})
+	var sequence []step
+	for _, template := range strings.Split(controlCommands[r.IntN(len(controlCommands))], ";") {
+		sequence = append(sequence, step{client: -1, command: expand(template)})
 	}
-	return row
+	return sequence
 }

@@ -34,7 +34,7 @@ func send(t testing.TB, c *client.Conn, args ...string) {
 
 func receive(t testing.TB, c *client.Conn) string {
 	t.Helper()
-	v, err := c.Read(limit)
+	v, err := c.Read(waitTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,29 +51,29 @@ func awaitBlocked(t testing.TB, addr string, n int) {
 
 // market is lists and sorted sets in different shards that consumers wait at. An
 // element of in is taken there, or moved to relay and taken there.
-type market struct {
-	client     *redis.Client
-	in, sorted []string
-	relay      string
-	staging    string // whence producers move elements to in
-	served     chan string
+type workQueues struct {
+	client         *redis.Client
+	inputs, sorted []string
+	relay          string
+	staging        string // whence producers move elements to in
+	served         chan string
 }
 
 // TestBlockingPopsServeOnce: each element, however it comes, is served to one
 // consumer, once.
 func TestBlockingPopsServeOnce(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) {
-		const consumers, producers, each = 24, 6, 80
-		first, keys := random(t), spreadKeys("q", 8, 16)
-		m := market{
-			in: keys[:4], sorted: keys[4:6], relay: keys[6], staging: keys[7],
+	onRedisAndTroupe(t, func(t *testing.T, addr string) {
+		const consumers, producers, perProducer = 24, 6, 80
+		first, keys := testSeed(t), spreadKeys("q", 8, 16)
+		m := workQueues{
+			inputs: keys[:4], sorted: keys[4:6], relay: keys[6], staging: keys[7],
 			client: redis.NewClient(&redis.Options{
-				Addr: addr, PoolSize: consumers + producers + 4, MaxRetries: -1, ReadTimeout: limit, ContextTimeoutEnabled: true,
+				Addr: addr, PoolSize: consumers + producers + 4, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
 			}),
-			served: make(chan string, producers*each),
+			served: make(chan string, producers*perProducer),
 		}
 		defer m.client.Close()
-		var waiting, making sync.WaitGroup
+		var waiting, producing sync.WaitGroup
 		ids := make([]int64, consumers)
 		for i := range consumers {
 			conn := m.client.Conn()
@@ -82,26 +82,26 @@ func TestBlockingPopsServeOnce(t *testing.T) {
 			waiting.Go(func() { m.consume(t, conn, i) })
 		}
 		for p := range producers {
-			making.Go(func() {
+			producing.Go(func() {
 				r := rand.New(rand.NewPCG(first, uint64(p)))
-				for n := range each {
+				for n := range perProducer {
 					if err := m.produce(testContext(t), r, fmt.Sprintf("%d.%d", p, n)); err != nil {
 						t.Error(err)
 					}
 				}
 			})
 		}
-		m.collect(t, producers*each)
-		making.Wait()
-		m.sendHome(t, ids, &waiting)
-		all := slices.Concat(m.in, m.sorted, []string{m.relay, m.staging})
+		m.collect(t, producers*perProducer)
+		producing.Wait()
+		m.unblockConsumers(t, ids, &waiting)
+		all := slices.Concat(m.inputs, m.sorted, []string{m.relay, m.staging})
 		if n, err := m.client.Exists(testContext(t), all...).Result(); n != 0 || err != nil || len(m.served) > 0 {
 			t.Errorf("%d keys and %d elements are left, %v", n, len(m.served), err)
 		}
 	})
 }
 
-func (m *market) collect(t *testing.T, n int) {
+func (m *workQueues) collect(t *testing.T, n int) {
 	t.Helper()
 	times := map[string]int{}
 	for i := range n {
@@ -110,20 +110,20 @@ func (m *market) collect(t *testing.T, n int) {
 			if times[e]++; times[e] > 1 {
 				t.Errorf("%s was served %d times", e, times[e])
 			}
-		case <-time.After(limit):
+		case <-time.After(waitTimeout):
 			t.Fatalf("%d of %d elements were served", i, n)
 		}
 	}
 }
 
-const unblocked = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+const unblockedError = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
 // consume serves itself until it is unblocked.
-func (m *market) consume(t *testing.T, c *redis.Conn, i int) {
+func (m *workQueues) consume(t *testing.T, c *redis.Conn, i int) {
 	for {
-		got, err := m.take(testContext(t), c, i)
+		got, err := m.pop(testContext(t), c, i)
 		switch {
-		case err != nil && strings.HasPrefix(err.Error(), unblocked):
+		case err != nil && strings.HasPrefix(err.Error(), unblockedError):
 			return
 		case err != nil:
 			t.Errorf("consumer %d: %v", i, err)
@@ -135,8 +135,8 @@ func (m *market) consume(t *testing.T, c *redis.Conn, i int) {
 }
 
 // take waits for an element; "" is one that was moved on to the relay.
-func (m *market) take(ctx context.Context, c *redis.Conn, i int) (string, error) {
-	a, b := m.in[i/6%4], m.in[(i/6+1)%4]
+func (m *workQueues) pop(ctx context.Context, c *redis.Conn, i int) (string, error) {
+	a, b := m.inputs[i/6%4], m.inputs[(i/6+1)%4]
 	var got []string
 	var err error
 	switch i % 6 {
@@ -162,8 +162,8 @@ func (m *market) take(ctx context.Context, c *redis.Conn, i int) (string, error)
 }
 
 // produce brings one element.
-func (m *market) produce(ctx context.Context, r *rand.Rand, e string) error {
-	key, sorted := m.in[r.IntN(4)], m.sorted[r.IntN(2)]
+func (m *workQueues) produce(ctx context.Context, r *rand.Rand, e string) error {
+	key, sorted := m.inputs[r.IntN(4)], m.sorted[r.IntN(2)]
 	score := redis.Z{Score: r.Float64(), Member: e}
 	switch r.IntN(9) {
 	case 0:
@@ -174,7 +174,7 @@ func (m *market) produce(ctx context.Context, r *rand.Rand, e string) error {
 		_, err := m.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			p.RPush(ctx, key, e)
 			p.LRem(ctx, key, 0, e)
-			p.RPush(ctx, m.in[r.IntN(4)], e)
+			p.RPush(ctx, m.inputs[r.IntN(4)], e)
 			return nil
 		})
 		return err
@@ -209,19 +209,19 @@ func (m *market) produce(ctx context.Context, r *rand.Rand, e string) error {
 }
 
 // sendHome unblocks the consumers, who all wait, as nothing is left.
-func (m *market) sendHome(t *testing.T, ids []int64, waiting *sync.WaitGroup) {
+func (m *workQueues) unblockConsumers(t *testing.T, ids []int64, waiting *sync.WaitGroup) {
 	t.Helper()
-	gone := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		waiting.Wait()
-		close(gone)
+		close(done)
 	}()
 	eventually(t, "all consumers are gone", func() bool {
 		for _, id := range ids {
 			m.client.ClientUnblockWithError(testContext(t), id)
 		}
 		select {
-		case <-gone:
+		case <-done:
 			return true
 		default:
 			return false
@@ -231,8 +231,8 @@ func (m *market) sendHome(t *testing.T, ids []int64, waiting *sync.WaitGroup) {
 
 // TestBlockedAreServedInOrder: whoever waits longest at a key is served first, by
 // whatever command it waits and by whatever command the element comes.
-func TestBlockedAreServedInOrder(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) {
+func TestBlockedClientsAreServedInOrder(t *testing.T) {
+	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		const waiters = 24
 		keys := spreadKeys("fifo", 4, 16)
 		common, other, elsewhere, staging := keys[0], keys[1], keys[2], keys[3]
@@ -260,8 +260,8 @@ func TestBlockedAreServedInOrder(t *testing.T) {
 				blocked = append(blocked, c)
 			}
 			for i, c := range blocked {
-				for _, words := range push {
-					filled := slices.Clone(words)
+				for _, args := range push {
+					filled := slices.Clone(args)
 					for j := range filled {
 						filled[j] = strings.ReplaceAll(filled[j], "%d", fmt.Sprint(i))
 					}
@@ -283,7 +283,7 @@ func TestBlockedAreServedInOrder(t *testing.T) {
 
 // One push of many elements serves as many clients, in the order of both.
 func TestOnePushServesMany(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) {
+	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		const waiters = 10
 		key := "many"
 		var blocked []*client.Conn
@@ -311,7 +311,7 @@ func TestOnePushServesMany(t *testing.T) {
 
 // A client that goes while it is blocked takes nothing with it.
 func TestKilledWhileBlockedLosesNothing(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) {
+	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		keys := spreadKeys("kill", 3, 16)
 		control := dial(t, addr)
 		for round := range 12 {
@@ -323,8 +323,8 @@ func TestKilledWhileBlockedLosesNothing(t *testing.T) {
 				t.Fatal(err)
 			}
 			awaitBlocked(t, addr, 1)
-			heir := dial(t, addr)
-			send(t, heir, "BLMOVE", keys[round%2], keys[2], "LEFT", "LEFT", "0")
+			nextWaiter := dial(t, addr)
+			send(t, nextWaiter, "BLMOVE", keys[round%2], keys[2], "LEFT", "LEFT", "0")
 			awaitBlocked(t, addr, 2)
 			switch round / 2 % 3 {
 			case 0:
@@ -340,7 +340,7 @@ func TestKilledWhileBlockedLosesNothing(t *testing.T) {
 			awaitBlocked(t, addr, 1)
 			do(t, control, "RPUSH", keys[(round+1)%2], "kept")
 			do(t, control, "RPUSH", keys[round%2], "moved")
-			if got := receive(t, heir); got != `"moved"` {
+			if got := receive(t, nextWaiter); got != `"moved"` {
 				t.Errorf("round %d: the next client gets %s", round, got)
 			}
 			if got := do(t, control, "LPOP", keys[(round+1)%2]); got != `"kept"` {
@@ -355,22 +355,22 @@ func TestKilledWhileBlockedLosesNothing(t *testing.T) {
 }
 
 // Timeouts answer what nothing looks like, and what comes later is kept.
-func TestBlockedTimeouts(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) {
+func TestBlockingTimeouts(t *testing.T) {
+	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		keys := spreadKeys("late", 3, 16)
 		for _, b := range []struct{ want, command string }{
 			{"*-1", "BLPOP A B 0.05"}, {"*-1", "BRPOP A 0.05"}, {"*-1", "BLMOVE A B LEFT RIGHT 0.05"}, {"*-1", "BRPOPLPUSH A B 0.05"},
 			{"*-1", "BZPOPMIN A B C 0.05"}, {"*-1", "BZPOPMAX A 0.05"},
 			{"-ERR timeout is negative", "BLPOP A -1"}, {"-ERR timeout is not a float or out of range", "BLPOP A soon"},
 		} {
-			words := strings.Split(b.command, " ")
-			for i, w := range words {
+			args := strings.Split(b.command, " ")
+			for i, w := range args {
 				if at := strings.Index("ABC", w); at >= 0 && len(w) == 1 {
-					words[i] = keys[at]
+					args[i] = keys[at]
 				}
 			}
 			c := dial(t, addr)
-			if got := do(t, c, words...); got != b.want {
+			if got := do(t, c, args...); got != b.want {
 				t.Errorf("%s: %s, want %s", b.command, got, b.want)
 			}
 			do(t, c, "RPUSH", keys[0], "late")
@@ -382,30 +382,30 @@ func TestBlockedTimeouts(t *testing.T) {
 }
 
 func TestClientUnblock(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) {
+	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		keys := spreadKeys("unblock", 2, 16)
 		control := dial(t, addr)
 		for _, u := range []struct{ how, want string }{
-			{"", "*-1"}, {"TIMEOUT", "*-1"}, {"ERROR", "-" + unblocked},
+			{"", "*-1"}, {"TIMEOUT", "*-1"}, {"ERROR", "-" + unblockedError},
 		} {
 			c := dial(t, addr)
 			id := strings.TrimPrefix(do(t, c, "CLIENT", "ID"), ":")
-			words := strings.Fields("CLIENT UNBLOCK " + id + " " + u.how)
-			if got := do(t, control, words...); got != ":0" {
-				t.Errorf("%v of a client that is not blocked: %s", words, got)
+			args := strings.Fields("CLIENT UNBLOCK " + id + " " + u.how)
+			if got := do(t, control, args...); got != ":0" {
+				t.Errorf("%v of a client that is not blocked: %s", args, got)
 			}
 			send(t, c, "BLPOP", keys[0], keys[1], "0")
 			awaitBlocked(t, addr, 1)
-			if got := do(t, control, words...); got != ":1" {
-				t.Errorf("%v: %s", words, got)
+			if got := do(t, control, args...); got != ":1" {
+				t.Errorf("%v: %s", args, got)
 			}
 			if got := receive(t, c); got != u.want {
-				t.Errorf("%v makes BLPOP answer %s, want %s", words, got, u.want)
+				t.Errorf("%v makes BLPOP answer %s, want %s", args, got, u.want)
 			}
 			awaitBlocked(t, addr, 0)
 			do(t, control, "RPUSH", keys[1], "kept")
 			if got := do(t, c, "LPOP", keys[1]); got != `"kept"` {
-				t.Errorf("after %v: %s", words, got)
+				t.Errorf("after %v: %s", args, got)
 			}
 		}
 	})

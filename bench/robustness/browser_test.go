@@ -19,7 +19,7 @@ type tab struct {
 }
 
 // browse opens an address in Chromium, Debian's. Without it the test is skipped, or fails where clients are required.
-func browse(t *testing.T, address string) *tab {
+func openTab(t *testing.T, address string) *tab {
 	t.Helper()
 	bin, err := exec.LookPath("chromium")
 	if err != nil {
@@ -28,12 +28,12 @@ func browse(t *testing.T, address string) *tab {
 		}
 		t.Skip(err)
 	}
-	alloc, end := chromedp.NewExecAllocator(context.Background(), chromedp.ExecPath(bin), chromedp.Headless, chromedp.NoSandbox, chromedp.NoFirstRun,
-		chromedp.StartTimeout(limit), chromedp.Flag("hide-scrollbars", true),
+	alloc, cancelAlloc := chromedp.NewExecAllocator(context.Background(), chromedp.ExecPath(bin), chromedp.Headless, chromedp.NoSandbox, chromedp.NoFirstRun,
+		chromedp.StartTimeout(waitTimeout), chromedp.Flag("hide-scrollbars", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")) // there is no network beyond the nodes
-	t.Cleanup(end)
-	ctx, close := chromedp.NewContext(alloc)
-	t.Cleanup(close)
+	t.Cleanup(cancelAlloc)
+	ctx, cancel := chromedp.NewContext(alloc)
+	t.Cleanup(cancel)
 	p := &tab{t, ctx}
 	p.do(chromedp.EmulateViewport(1440, 900), chromedp.Navigate(address))
 	return p
@@ -57,12 +57,12 @@ func (p *tab) eval(expression string) string {
 }
 
 // shows waits until what matches a selector has a text, and returns for how long.
-func (p *tab) shows(selector, text string) time.Duration {
+func (p *tab) awaitText(selector, text string) time.Duration {
 	p.t.Helper()
-	began, got := time.Now(), ""
-	for time.Since(began) < limit {
+	start, got := time.Now(), ""
+	for time.Since(start) < waitTimeout {
 		if got = p.eval(`[...document.querySelectorAll("` + selector + `")].map(e => e.innerText).join("\n")`); strings.Contains(got, text) {
-			return time.Since(began)
+			return time.Since(start)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
@@ -73,12 +73,12 @@ func (p *tab) shows(selector, text string) time.Duration {
 // click clicks the first element that matches a selector and has a text.
 func (p *tab) click(selector, text string) {
 	p.t.Helper()
-	p.shows(selector, text)
+	p.awaitText(selector, text)
 	p.eval(`[...document.querySelectorAll("` + selector + `")].find(e => e.innerText.includes("` + text + `")).click()`)
 }
 
 // say types a command into the page's command line.
-func (p *tab) say(command string) {
+func (p *tab) typeCommand(command string) {
 	p.t.Helper()
 	p.do(chromedp.Focus("#cmd"), chromedp.KeyEvent(command+"\r"))
 }
@@ -90,7 +90,7 @@ func (p *tab) open(screen string) {
 }
 
 // await returns the text that a promise comes to.
-func (p *tab) await(promise string) string {
+func (p *tab) awaitPromise(promise string) string {
 	p.t.Helper()
 	text, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](promise, chromedp.EvalAwaitPromise))
 	if err != nil {
@@ -102,7 +102,7 @@ func (p *tab) await(promise string) string {
 // drag drags the mouse over the heat map, from one time to another.
 func (p *tab) drag(from, to time.Time) {
 	p.t.Helper()
-	p.await(fmt.Sprintf(`import("/state.js").then(async ({ past }) => {
+	p.awaitPromise(fmt.Sprintf(`import("/state.js").then(async ({ past }) => {
 		while (!window.heat || past.value.from + past.value.took.length <= %[2]d) await new Promise(f => setTimeout(f, 50))
 		await new Promise(f => setTimeout(f))
 		const p = past.value, r = heat.getBoundingClientRect(), axis = 56

@@ -16,32 +16,32 @@ import (
 
 // TestClustersStayApart: a node of another cluster, by name or by identity, is
 // refused, and says so.
-func TestClustersStayApart(t *testing.T) {
+func TestClustersNeverMerge(t *testing.T) {
 	t.Parallel()
 	one := startCluster(t, 1)
-	one.nodes[0].order("SET", "key", "of one")
+	one.nodes[0].mustDo("SET", "key", "of one")
 
 	t.Run("name", func(t *testing.T) {
 		other := newCluster(t, 1)
-		stranger := other.nodes[0]
-		stranger.name, stranger.founds, other.join = "stranger", false, one.join
-		stranger.dir = t.TempDir()
-		expectStranger(t, one, stranger)
+		outsider := other.nodes[0]
+		outsider.name, outsider.bootstraps, other.seeds = "stranger", false, one.seeds
+		outsider.dir = t.TempDir()
+		expectJoinRejected(t, one, outsider)
 	})
 	t.Run("identity", func(t *testing.T) {
 		other := newCluster(t, 1)
 		other.name = one.name
-		stranger := other.nodes[0]
-		stranger.name, stranger.dir = "stranger", t.TempDir()
-		other.start(stranger)
-		other.settle(stranger)
-		stranger.order("SET", "key", "of another")
-		id := stranger.view().ID
-		stranger.kill()
-		stranger.founds, other.join = false, one.join
-		expectStranger(t, one, stranger)
-		if !stranger.ended() {
-			if got := stranger.view().ID; got != id {
+		outsider := other.nodes[0]
+		outsider.name, outsider.dir = "stranger", t.TempDir()
+		other.start(outsider)
+		other.awaitBalanced(outsider)
+		outsider.mustDo("SET", "key", "of another")
+		id := outsider.mustStatus().ID
+		outsider.kill()
+		outsider.bootstraps, other.seeds = false, one.seeds
+		expectJoinRejected(t, one, outsider)
+		if !outsider.exited() {
+			if got := outsider.mustStatus().ID; got != id {
 				t.Errorf("the node was in cluster %s and is in %s", id, got)
 			}
 		}
@@ -49,11 +49,11 @@ func TestClustersStayApart(t *testing.T) {
 }
 
 // expectStranger starts a node that is to join where it cannot.
-func expectStranger(t *testing.T, c *cluster, stranger *node) {
+func expectJoinRejected(t *testing.T, c *cluster, outsider *node) {
 	t.Helper()
-	stranger.start()
+	outsider.start()
 	c.await("the stranger says why it is refused", func() string {
-		out := stranger.stdout.String() + stranger.stderr.String()
+		out := outsider.stdout.String() + outsider.stderr.String()
 		if !strings.Contains(out, "two clusters never merge") {
 			return out
 		}
@@ -63,29 +63,29 @@ func expectStranger(t *testing.T, c *cluster, stranger *node) {
 	if out := c.nodes[0].stderr.String(); strings.Contains(out, "name=stranger status=alive") {
 		t.Errorf("the cluster's gossip took the stranger:\n%s", out)
 	}
-	if out := stranger.stderr.String(); strings.Contains(out, "name=n1 status=alive") {
+	if out := outsider.stderr.String(); strings.Contains(out, "name=n1 status=alive") {
 		t.Errorf("the stranger's gossip took the cluster's node:\n%s", out)
 	}
-	if st := c.nodes[0].view(); len(st.Nodes) != 1 {
+	if st := c.nodes[0].mustStatus(); len(st.Nodes) != 1 {
 		t.Errorf("the cluster has members %+v", st.Nodes)
 	}
-	if got := c.nodes[0].order("GET", "key"); got != "of one" {
+	if got := c.nodes[0].mustDo("GET", "key"); got != "of one" {
 		t.Errorf("the cluster's key is %q", got)
 	}
-	stranger.kill()
+	outsider.kill()
 }
 
 // TestClusterOverNetworkNeedsKeys: nodes do not speak in the clear over a network
 // unless they are told that they may.
-func TestClusterOverNetworkNeedsKeys(t *testing.T) {
+func TestClusterOverNetworkRequiresTLS(t *testing.T) {
 	t.Parallel()
-	outer := outerAddress()
+	external := externalAddress()
 	for _, args := range [][]string{
-		{"--bind", cmp.Or(outer, "0.0.0.0"), "--join", "192.0.2.2"},
+		{"--bind", cmp.Or(external, "0.0.0.0"), "--join", "192.0.2.2"},
 		{"--advertise", "192.0.2.1", "--join", "192.0.2.2"},
 		{"--bind", "0.0.0.0", "--advertise", "192.0.2.1", "--join", "192.0.2.2", "--cluster-secret", "a secret is no encryption"},
 	} {
-		p := troupe(t, append(args, "--port", "0")...)
+		p := startTroupe(t, append(args, "--port", "0")...)
 		code, out := p.exitCode(t), p.stderr.String()
 		for _, want := range []string{"--tls-cert", "--insecure"} {
 			if code != 1 || p.stdout.String() != "" || !strings.Contains(out, want) {
@@ -94,33 +94,33 @@ func TestClusterOverNetworkNeedsKeys(t *testing.T) {
 		}
 	}
 	t.Run("insecure", func(t *testing.T) {
-		if outer == "" {
+		if external == "" {
 			t.Skip("this machine has no address but loopback")
 		}
 		c := newCluster(t, 1, "--insecure", "--requirepass", "secret")
 		n := c.nodes[0]
-		n.host, c.join = outer, []string{net.JoinHostPort(outer, strconv.Itoa(n.gossip))}
+		n.host, c.seeds = external, []string{net.JoinHostPort(external, strconv.Itoa(n.gossipPort))}
 		c.pass = "secret"
 		c.flags = []string{"--insecure"}
 		c.start(n)
-		if v, err := n.ask("PING"); err != nil || v.Kind == client.Error {
+		if v, err := n.do("PING"); err != nil || v.Kind == client.Error {
 			t.Errorf("PING: %s %v", v.Format(), err)
 		}
 	})
 }
 
 // troupe starts the program as a person would, who has set nothing else.
-func troupe(t *testing.T, args ...string) *process {
+func startTroupe(t *testing.T, args ...string) *process {
 	t.Helper()
 	bin, err := target.Build()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return begin(t, exec.Command(bin, args...))
+	return startProcess(t, exec.Command(bin, args...))
 }
 
 // outerAddress is an address of this machine that is not loopback, "" if it has none.
-func outerAddress() string {
+func externalAddress() string {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return ""
@@ -136,17 +136,17 @@ func outerAddress() string {
 // TestDevCluster: one terminal, a whole cluster, and Ctrl-C.
 func TestDevCluster(t *testing.T) {
 	t.Parallel()
-	first := devPorts(t, 3)
-	p := troupe(t, "dev", "--nodes", "3", "--port", strconv.Itoa(first), "--cluster", "dev-"+strconv.Itoa(os.Getpid()))
+	first := consecutivePorts(t, 3)
+	p := startTroupe(t, "dev", "--nodes", "3", "--port", strconv.Itoa(first), "--cluster", "dev-"+strconv.Itoa(os.Getpid()))
 	var all []*client.Conn
 	for i := range 3 {
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(first+i))
 		eventually(t, addr+" is one of a cluster", func() bool {
-			c, err := client.Dial(addr, limit)
+			c, err := client.Dial(addr, waitTimeout)
 			if err != nil {
 				return false
 			}
-			v, err := c.Do(limit, "TROUPE", "STATUS")
+			v, err := c.Do(waitTimeout, "TROUPE", "STATUS")
 			if err != nil || strings.Count(string(v.Text), `"client_port"`) < 3 {
 				c.Close() // to whoever has looked whether the port is free, or to a node that still waits
 				return false
@@ -161,19 +161,19 @@ func TestDevCluster(t *testing.T) {
 	if got := do(t, all[1], "MGET", "a", "b", "c"); !strings.Contains(got, `"3"`) {
 		t.Errorf("MGET: %s", got)
 	}
-	signal(t, p, 2)
+	sendSignal(t, p, 2)
 	if code := p.exitCode(t); code != 0 {
 		t.Errorf("exit code %d:\n%s%s", code, p.stdout.String(), p.stderr.String())
 	}
 	for i, c := range all {
-		if _, err := c.Do(limit, "PING"); err == nil {
+		if _, err := c.Do(waitTimeout, "PING"); err == nil {
 			t.Errorf("node %d goes on", i+1)
 		}
 	}
 }
 
 // devPorts returns the first of n free ports in a row.
-func devPorts(t *testing.T, n int) int {
+func consecutivePorts(t *testing.T, n int) int {
 	t.Helper()
 	for {
 		p := freePorts(t, n)

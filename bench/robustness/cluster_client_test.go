@@ -17,11 +17,11 @@ import (
 )
 
 // redirections counts the replies that send a client elsewhere: there must be none.
-type redirections struct{ seen atomic.Int64 }
+type redirections struct{ count atomic.Int64 }
 
-func (r *redirections) look(err error) {
+func (r *redirections) observe(err error) {
 	if err != nil && (redis.HasErrorPrefix(err, "MOVED") || redis.HasErrorPrefix(err, "ASK") || redis.HasErrorPrefix(err, "CROSSSLOT")) {
-		r.seen.Add(1)
+		r.count.Add(1)
 	}
 }
 
@@ -30,7 +30,7 @@ func (r *redirections) DialHook(next redis.DialHook) redis.DialHook { return nex
 func (r *redirections) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
 		err := next(ctx, cmd)
-		r.look(cmd.Err())
+		r.observe(cmd.Err())
 		return err
 	}
 }
@@ -39,18 +39,18 @@ func (r *redirections) ProcessPipelineHook(next redis.ProcessPipelineHook) redis
 	return func(ctx context.Context, cmds []redis.Cmder) error {
 		err := next(ctx, cmds)
 		for _, c := range cmds {
-			r.look(c.Err())
+			r.observe(c.Err())
 		}
 		return err
 	}
 }
 
 // slotAware is go-redis's client for clusters; it knows one node.
-func slotAware(t *testing.T, n *node) (*redis.ClusterClient, *redirections) {
+func newClusterModeClient(t *testing.T, n *node) (*redis.ClusterClient, *redirections) {
 	t.Helper()
 	seen := &redirections{}
 	c := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: []string{n.slotsAddr()}, MaxRedirects: -1, MaxRetries: -1, ReadTimeout: limit, ContextTimeoutEnabled: true,
+		Addrs: []string{n.clusterModeAddr()}, MaxRedirects: -1, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
 		NewClient: func(o *redis.Options) *redis.Client {
 			c := redis.NewClient(o)
 			c.AddHook(seen)
@@ -64,40 +64,42 @@ func slotAware(t *testing.T, n *node) (*redis.ClusterClient, *redirections) {
 // TestClusterClients: clients that are made for clusters go straight to the owners, are
 // never sent elsewhere, and see everything once when they ask all nodes and add up; at
 // the plain ports of the same nodes clients see one Redis.
-func TestClusterClients(t *testing.T) {
+func TestClusterModeClients(t *testing.T) {
 	t.Parallel()
 	for _, count := range []int{1, 3} {
 		t.Run(fmt.Sprint("nodes.", count), func(t *testing.T) {
 			cl, nodes := startCluster(t, count), strconv.Itoa(count)
 			last := cl.nodes[count-1]
-			t.Run("redis-cli", func(t *testing.T) { redisCLIOfClusters(t, cl) })
-			t.Run("go-redis", func(t *testing.T) { goRedisOfClusters(t, cl) })
-			t.Run("ioredis", func(t *testing.T) { run(t, "ioredis-cluster.js", last.slotsAddr(), nodes) })
-			t.Run("redis-py", func(t *testing.T) { run(t, "redis-py-cluster.py", last.slotsAddr(), nodes) })
-			t.Run("socket.io", func(t *testing.T) { run(t, "socketio.js", last.slotsAddr(), "cluster") })
-			t.Run("ioredis, plain", func(t *testing.T) { run(t, "ioredis.js", last.addr()) })
-			t.Run("node-redis with copies", func(t *testing.T) { run(t, "node-redis-cache.js", last.addr(), strconv.Itoa(cl.nodes[0].port)) })
-			t.Run("socket.io, plain", func(t *testing.T) { run(t, "socketio.js", last.addr()) })
+			t.Run("redis-cli", func(t *testing.T) { checkRedisCLIClusterMode(t, cl) })
+			t.Run("go-redis", func(t *testing.T) { checkGoRedisClusterMode(t, cl) })
+			t.Run("ioredis", func(t *testing.T) { runClientScript(t, "ioredis-cluster.js", last.clusterModeAddr(), nodes) })
+			t.Run("redis-py", func(t *testing.T) { runClientScript(t, "redis-py-cluster.py", last.clusterModeAddr(), nodes) })
+			t.Run("socket.io", func(t *testing.T) { runClientScript(t, "socketio.js", last.clusterModeAddr(), "cluster") })
+			t.Run("ioredis, plain", func(t *testing.T) { runClientScript(t, "ioredis.js", last.addr()) })
+			t.Run("node-redis with copies", func(t *testing.T) {
+				runClientScript(t, "node-redis-cache.js", last.addr(), strconv.Itoa(cl.nodes[0].port))
+			})
+			t.Run("socket.io, plain", func(t *testing.T) { runClientScript(t, "socketio.js", last.addr()) })
 		})
 	}
 }
 
 // goRedisOfClusters does what go-redis's ClusterClient can do with a Redis Cluster.
-func goRedisOfClusters(t *testing.T, cl *cluster) {
+func checkGoRedisClusterMode(t *testing.T, cl *cluster) {
 	const keys = 300
-	c, seen := slotAware(t, cl.nodes[len(cl.nodes)-1])
+	c, seen := newClusterModeClient(t, cl.nodes[len(cl.nodes)-1])
 	ctx := testContext(t)
 	if err := c.ForEachMaster(ctx, func(ctx context.Context, m *redis.Client) error { return m.FlushAll(ctx).Err() }); err != nil {
 		t.Fatal(err)
 	}
 
-	st := cl.nodes[0].view()
+	st := cl.nodes[0].mustStatus()
 	for i := range keys {
 		key := "client:" + strconv.Itoa(i)
-		equal(t, "set", "OK")(c.Set(ctx, key, i, 0).Result())
-		owner := st.Node(st.Shards[int(slot.Of([]byte(key)))*len(st.Shards)/slots].Primary)
+		expectEqual(t, "set", "OK")(c.Set(ctx, key, i, 0).Result())
+		primary := st.Node(st.Shards[int(slot.Of([]byte(key)))*len(st.Shards)/slotCount].Primary)
 		master, err := c.MasterForKey(ctx, key)
-		if want := net.JoinHostPort(owner.Host, strconv.Itoa(owner.ClusterModePort)); err != nil || master.Options().Addr != want {
+		if want := net.JoinHostPort(primary.Host, strconv.Itoa(primary.ClusterModePort)); err != nil || master.Options().Addr != want {
 			t.Fatalf("%s is sent to %v %v, its owner is %s", key, master, err, want)
 		}
 	}
@@ -140,61 +142,61 @@ func goRedisOfClusters(t *testing.T, cl *cluster) {
 	if _, err := sub.Receive(ctx); err != nil {
 		t.Errorf("SSUBSCRIBE: %v", err)
 	}
-	equal(t, "spublish", int64(1))(c.SPublish(ctx, "news", "hello").Result())
+	expectEqual(t, "spublish", int64(1))(c.SPublish(ctx, "news", "hello").Result())
 	if m, err := sub.ReceiveMessage(ctx); err != nil || m.Payload != "hello" {
 		t.Errorf("a message: %v %v", m, err)
 	}
-	if n := seen.seen.Load(); n != 0 {
+	if n := seen.count.Load(); n != 0 {
 		t.Errorf("the client was sent elsewhere %d times", n)
 	}
 }
 
 // slotAwareWhileShardsMove: what a slot-aware client knows may be old; it is served
 // all the same.
-func slotAwareWhileShardsMove(t *testing.T, cl *cluster, until time.Time) {
+func checkClusterModeDuringMoves(t *testing.T, cl *cluster, until time.Time) {
 	const clients, keys = 4, 50
-	c, seen := slotAware(t, cl.nodes[0])
+	c, seen := newClusterModeClient(t, cl.nodes[0])
 	ctx := testContext(t)
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range clients {
-		group.Go(func() {
+		wg.Go(func() {
 			for n := int64(0); time.Now().Before(until); n++ {
 				key := fmt.Sprintf("moving:%d.%d", i, n%keys)
 				if got, err := c.Incr(ctx, key).Result(); err != nil || got != n/keys+1 {
 					t.Errorf("INCR %s: %d %v, want %d", key, got, err, n/keys+1)
 					return
 				}
-				time.Sleep(traderPause)
+				time.Sleep(trafficPause)
 			}
 		})
 	}
-	group.Wait()
-	if n := seen.seen.Load(); n != 0 {
+	wg.Wait()
+	if n := seen.count.Load(); n != 0 {
 		t.Errorf("the client was sent elsewhere %d times", n)
 	}
 }
 
 // redisCLIOfClusters: redis-cli -c is never sent elsewhere, and its tools for clusters
 // find nothing wrong.
-func redisCLIOfClusters(t *testing.T, cl *cluster) {
-	program(t, "redis-cli")
-	addr := cl.nodes[len(cl.nodes)-1].slotsAddr()
+func checkRedisCLIClusterMode(t *testing.T, cl *cluster) {
+	findRedisTool(t, "redis-cli")
+	addr := cl.nodes[len(cl.nodes)-1].clusterModeAddr()
 	var session strings.Builder
 	for i := range 50 {
 		fmt.Fprintf(&session, "SET cli:%d %d\nGET cli:%d\n", i, i, i)
 	}
 	session.WriteString("MSET a 1 b 2 c 3\nMGET a b c\nDEL a b c\n")
-	out := tool(t, "redis-cli", addr, session.String(), "-c")
+	out := runRedisTool(t, "redis-cli", addr, session.String(), "-c")
 	if strings.Contains(out, "Redirected") || strings.Contains(out, "MOVED") || !strings.HasSuffix(out, "49\nOK\n1\n2\n3\n3\n") {
 		t.Errorf("redis-cli -c:\n%s", out)
 	}
-	out = tool(t, "redis-cli", addr, "", "--cluster", "check", addr)
+	out = runRedisTool(t, "redis-cli", addr, "", "--cluster", "check", addr)
 	for _, want := range []string{"[OK] All nodes agree about slots configuration.", "[OK] All 16384 slots covered."} {
 		if !strings.Contains(out, want) {
 			t.Errorf("redis-cli --cluster check does not say %q:\n%s", want, out)
 		}
 	}
-	if out := tool(t, "redis-cli", addr, "", "--cluster", "call", addr, "PING"); strings.Count(out, "PONG") != len(cl.nodes) {
+	if out := runRedisTool(t, "redis-cli", addr, "", "--cluster", "call", addr, "PING"); strings.Count(out, "PONG") != len(cl.nodes) {
 		t.Errorf("redis-cli --cluster call:\n%s", out)
 	}
 }

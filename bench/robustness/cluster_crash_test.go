@@ -15,10 +15,10 @@ import (
 const warmUp = 600 * time.Millisecond
 
 // leads returns the node that leads the catalog, and the others.
-func (c *cluster) leads() (leader *node, others []*node) {
+func (c *cluster) awaitLeader() (leader *node, others []*node) {
 	c.t.Helper()
 	c.await("a leader", func() string {
-		st := c.nodes[0].view()
+		st := c.nodes[0].mustStatus()
 		if leader = nil; st.Leader == 0 {
 			return "nobody leads"
 		}
@@ -36,14 +36,14 @@ func (c *cluster) leads() (leader *node, others []*node) {
 }
 
 // awaitState waits until a node sees another in a state.
-func (c *cluster) awaitState(from, of *node, state string) {
+func (c *cluster) awaitState(observer, subject *node, state string) {
 	c.t.Helper()
-	c.await(fmt.Sprintf("%s sees that %s is %s", from.name, of.name, state), func() string {
-		st, err := from.status()
+	c.await(fmt.Sprintf("%s sees that %s is %s", observer.name, subject.name, state), func() string {
+		st, err := observer.status()
 		if err != nil {
 			return err.Error()
 		}
-		if m := memberOf(st, of.name); m == nil || m.State != state {
+		if m := memberOf(st, subject.name); m == nil || m.State != state {
 			return fmt.Sprintf("%+v", m)
 		}
 		return ""
@@ -54,7 +54,7 @@ func (c *cluster) awaitState(from, of *node, state string) {
 func (c *cluster) awaitServed(from *node, key string) {
 	c.t.Helper()
 	c.await(key+" is served", func() string {
-		v, err := from.ask("EXISTS", key)
+		v, err := from.do("EXISTS", key)
 		if err != nil || v.Kind == client.Error {
 			return fmt.Sprint(v.Format(), err)
 		}
@@ -63,12 +63,12 @@ func (c *cluster) awaitServed(from *node, key string) {
 }
 
 // keyOn returns a key with the prefix that a node has.
-func (c *cluster) keyOn(n *node, prefix string) string {
+func (c *cluster) keyInFirstShard(n *node, prefix string) string {
 	c.t.Helper()
-	st := n.view()
+	st := n.mustStatus()
 	for _, s := range st.Shards {
 		if s.Primary == st.Self {
-			return keyIn(prefix, s.Shard, len(st.Shards))
+			return keyInShard(prefix, s.Shard, len(st.Shards))
 		}
 	}
 	c.t.Fatalf("%s has no shards", n.name)
@@ -76,7 +76,7 @@ func (c *cluster) keyOn(n *node, prefix string) string {
 }
 
 // mixed puts keys of both types on the node that fails and on others.
-func mixed(victim, b, d *node) [historyKeys]*node {
+func mixedPlacement(victim, b, d *node) [historyKeys]*node {
 	return [historyKeys]*node{victim, b, victim, d, d, b}
 }
 
@@ -86,27 +86,27 @@ var victimKeys = []int{0, 2} // as mixed has them
 // refused at once, and are empty when it is back.
 func TestClusterSurvivesKill(t *testing.T) {
 	t.Parallel()
-	for _, who := range []string{"the leader of the catalog", "a follower"} {
-		t.Run(who, func(t *testing.T) {
+	for _, scenario := range []string{"the leader of the catalog", "a follower"} {
+		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 3, "--replication-factor", "1")
 			c.losesData = true
 			c.start(c.nodes...)
-			fill(t, c.nodes[0], 2000) // early: nodes tell of their keys now and then
-			c.settle(c.nodes...)
-			victim, others := c.leads()
-			if who == "a follower" {
+			populate(t, c.nodes[0], 2000) // early: nodes tell of their keys now and then
+			c.awaitBalanced(c.nodes...)
+			victim, others := c.awaitLeader()
+			if scenario == "a follower" {
 				victim, others = others[0], []*node{victim, others[1]}
 			}
-			lost := memberOf(victim.view(), victim.name).Shards
-			q := startInquest(c, random(t), mixed(victim, others[0], others[1]), c.nodes...)
+			lost := memberOf(victim.mustStatus(), victim.name).Shards
+			q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), c.nodes...)
 			time.Sleep(warmUp)
 			killed := time.Now()
 			victim.kill()
 			c.awaitState(others[0], victim, "down")
 			c.awaitState(others[1], victim, "down")
 			t.Logf("found down after %v", time.Since(killed))
-			if v, err := others[0].ask("GET", q.keys[0]); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
+			if v, err := others[0].do("GET", q.keys[0]); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN") {
 				t.Errorf("a key of a node that is down: %s %v", v.Format(), err)
 			}
 			time.Sleep(warmUp)
@@ -114,20 +114,20 @@ func TestClusterSurvivesKill(t *testing.T) {
 			victim.awaitStart()
 			c.awaitServed(others[0], q.keys[0])
 			c.awaitServed(others[0], q.keys[2])
-			q.lose(killed, victimKeys...)
-			c.settle(c.nodes...)
+			q.recordLoss(killed, victimKeys...)
+			c.awaitBalanced(c.nodes...)
 			time.Sleep(warmUp)
 			q.check(t)
-			checkLoss(t, others[0], victim, lost, killed)
+			checkLossReported(t, others[0], victim, lost, killed)
 		})
 	}
 }
 
 // checkLoss: the status tells since when the shards of a node that was killed are
 // empty, and about how much was lost.
-func checkLoss(t *testing.T, from, victim *node, shards int, killed time.Time) {
+func checkLossReported(t *testing.T, from, victim *node, shards int, killed time.Time) {
 	t.Helper()
-	st, keys, seen := from.view(), int64(0), 0
+	st, keys, seen := from.mustStatus(), int64(0), 0
 	for _, s := range st.Shards {
 		if s.LostAt == 0 {
 			continue
@@ -145,39 +145,39 @@ func checkLoss(t *testing.T, from, victim *node, shards int, killed time.Time) {
 
 // TestClusterForgets: the shards of a node that is killed and forgotten are empty,
 // on the other nodes.
-func TestClusterForgets(t *testing.T) {
+func TestClusterRemovesFailedNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "--replication-factor", "1")
 	c.losesData = true
 	victim, a, b := c.nodes[2], c.nodes[0], c.nodes[1]
-	fill(t, a, 2000)
-	lost := memberOf(victim.view(), victim.name).Shards
-	q := startInquest(c, random(t), mixed(victim, a, b), a, b)
+	populate(t, a, 2000)
+	lost := memberOf(victim.mustStatus(), victim.name).Shards
+	q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, a, b), a, b)
 	time.Sleep(warmUp)
-	if v, err := a.ask("TROUPE", "REMOVE", victim.name); err != nil || v.Kind != client.Error {
+	if v, err := a.do("TROUPE", "REMOVE", victim.name); err != nil || v.Kind != client.Error {
 		t.Errorf("FORGET of a node that is up: %s %v", v.Format(), err)
 	}
 	killed := time.Now()
 	victim.kill()
-	c.forget(a, victim)
+	c.removeNode(a, victim)
 	c.awaitServed(b, q.keys[0])
 	c.awaitServed(b, q.keys[2])
-	q.lose(killed, victimKeys...)
-	c.settle(a, b)
+	q.recordLoss(killed, victimKeys...)
+	c.awaitBalanced(a, b)
 	time.Sleep(warmUp)
 	q.check(t)
-	checkLoss(t, a, victim, lost, killed)
+	checkLossReported(t, a, victim, lost, killed)
 	victim.start() // it is a new node
 	victim.awaitStart()
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 }
 
 // forget gives a node up that was killed. Status may say a moment sooner than commands that it is down.
-func (c *cluster) forget(by, victim *node) {
+func (c *cluster) removeNode(via, victim *node) {
 	c.t.Helper()
-	c.awaitState(by, victim, "down")
+	c.awaitState(via, victim, "down")
 	c.await("FORGET", func() string {
-		v, err := by.ask("TROUPE", "REMOVE", victim.name, "YES")
+		v, err := via.do("TROUPE", "REMOVE", victim.name, "YES")
 		if bytes.Contains(v.Text, []byte("only when it is down")) {
 			return v.Format()
 		} else if err != nil || v.Kind == client.Error {
@@ -187,10 +187,10 @@ func (c *cluster) forget(by, victim *node) {
 	})
 }
 
-const pauseFor = 10 * time.Second
+const pauseDuration = 10 * time.Second
 
 // pause stops a node, whose clients wait as long as it stands still.
-func (q *inquest) pause(victim *node) {
+func (q *faultHistory) pause(victim *node) {
 	q.mu.Lock()
 	q.paused = victim
 	q.mu.Unlock()
@@ -201,27 +201,27 @@ func (q *inquest) pause(victim *node) {
 // and goes on with its data afterwards.
 func TestClusterSurvivesPause(t *testing.T) {
 	t.Parallel()
-	for _, who := range []string{"the leader of the catalog", "a follower"} {
-		t.Run(who, func(t *testing.T) {
+	for _, scenario := range []string{"the leader of the catalog", "a follower"} {
+		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t, 3)
-			victim, others := c.leads()
-			if who == "a follower" {
+			victim, others := c.awaitLeader()
+			if scenario == "a follower" {
 				victim, others = others[0], []*node{victim, others[1]}
 			}
 			// The clients of the victim wait as long as it does.
-			q := startInquest(c, random(t), mixed(victim, others[0], others[1]), c.nodes...)
+			q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), c.nodes...)
 			time.Sleep(warmUp)
 			q.pause(victim)
 			paused := time.Now()
 			c.awaitState(others[0], victim, "down")
-			time.Sleep(pauseFor - time.Since(paused))
+			time.Sleep(pauseDuration - time.Since(paused))
 			victim.signal(syscall.SIGCONT)
 			c.awaitState(others[0], victim, "up")
 			c.awaitServed(others[0], q.keys[0])
 			time.Sleep(warmUp)
 			q.check(t) // nothing is lost
-			for _, s := range others[0].view().Shards {
+			for _, s := range others[0].mustStatus().Shards {
 				if s.LostAt != 0 {
 					t.Errorf("shard %+v", s)
 				}
@@ -232,41 +232,41 @@ func TestClusterSurvivesPause(t *testing.T) {
 
 // TestClusterFences: a node that was given up while it stood still does not answer
 // from what it has.
-func TestClusterFences(t *testing.T) {
+func TestRemovedNodeIsFenced(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	victim, a := c.nodes[2], c.nodes[0]
-	home := memberOf(a.view(), victim.name).Number
+	victimNumber := memberOf(a.mustStatus(), victim.name).Number
 	var keys []string
-	for _, s := range a.view().Shards {
-		if s.Primary == home {
-			keys = append(keys, keyIn("fenced:", s.Shard, len(a.view().Shards)))
+	for _, s := range a.mustStatus().Shards {
+		if s.Primary == victimNumber {
+			keys = append(keys, keyInShard("fenced:", s.Shard, len(a.mustStatus().Shards)))
 		}
 	}
 	for _, k := range keys {
-		a.order("SET", k, "old")
+		a.mustDo("SET", k, "old")
 	}
-	var asked []*client.Conn
+	var conns []*client.Conn
 	for range 20 {
-		asked = append(asked, dial(t, victim.addr()))
-		do(t, asked[len(asked)-1], "PING")
+		conns = append(conns, dial(t, victim.addr()))
+		do(t, conns[len(conns)-1], "PING")
 	}
 	victim.signal(syscall.SIGSTOP)
 	defer victim.signal(syscall.SIGCONT)
-	c.forget(a, victim)
+	c.removeNode(a, victim)
 	for _, k := range keys {
 		c.awaitServed(a, k)
-		a.order("SET", k, "new")
+		a.mustDo("SET", k, "new")
 	}
 	// These wait in the victim's sockets when it wakes up.
-	for i, conn := range asked {
+	for i, conn := range conns {
 		send(t, conn, "GET", keys[i%len(keys)])
 		send(t, conn, "SET", keys[i%len(keys)], "lost?")
 		send(t, conn, "MGET", keys[0], keys[len(keys)-1])
 	}
 	victim.signal(syscall.SIGCONT)
 	accepted := map[string]bool{}
-	for i, conn := range asked {
+	for i, conn := range conns {
 		get, set, mget := receive(t, conn), receive(t, conn), receive(t, conn)
 		if strings.Contains(get, "old") || strings.Contains(mget, "old") {
 			t.Errorf("the node that was given up answers from its old data: %s, %s, %s", get, set, mget)
@@ -279,9 +279,9 @@ func TestClusterFences(t *testing.T) {
 			want = "lost?"
 		}
 		c.awaitServed(a, k)
-		if got := a.order("GET", k); got != want {
+		if got := a.mustDo("GET", k); got != want {
 			t.Errorf("%s is %q, want %q", k, got, want)
 		}
 	}
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 }

@@ -14,41 +14,41 @@ import (
 
 // TestClusterOfDisks: one node, two or all are killed or told to end at nearly the same time, also while shards move, and
 // start in any order. What clients were told is there each time. With -crashes N it goes on for N rounds.
-func TestClusterOfDisks(t *testing.T) {
+func TestClusterKeepsDataAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
-	rng := rand.New(rand.NewPCG(random(t), 1))
-	var all []*traffic
+	rng := rand.New(rand.NewPCG(testSeed(t), 1))
+	var workloads []*traffic
 	for round := range *crashes {
 		written := startTraffic(t, uint64(round), 1, c.nodes...)
 		time.Sleep(time.Duration(200+rng.IntN(500)) * time.Millisecond)
-		written.end()
-		all = append(all, written)
-		var words []string
-		var hit []*node
+		written.stop()
+		workloads = append(workloads, written)
+		var events []string
+		var stopped []*node
 		for _, i := range rng.Perm(3)[:1+rng.IntN(3)] {
-			n, how := c.nodes[i], syscall.SIGKILL
+			n, sig := c.nodes[i], syscall.SIGKILL
 			if rng.IntN(3) == 0 {
-				how = syscall.SIGTERM
+				sig = syscall.SIGTERM
 			}
-			n.signal(how)
-			words, hit = append(words, n.name+" "+how.String()), append(hit, n)
+			n.signal(sig)
+			events, stopped = append(events, n.name+" "+sig.String()), append(stopped, n)
 			time.Sleep(time.Duration(rng.IntN(2)*rng.IntN(1500)) * time.Millisecond)
 		}
-		t.Logf("round %d: %s", round, strings.Join(words, ", "))
-		for _, n := range hit {
+		t.Logf("round %d: %s", round, strings.Join(events, ", "))
+		for _, n := range stopped {
 			<-n.done
 		}
-		rng.Shuffle(len(hit), func(i, j int) { hit[i], hit[j] = hit[j], hit[i] })
-		for _, n := range hit {
+		rng.Shuffle(len(stopped), func(i, j int) { stopped[i], stopped[j] = stopped[j], stopped[i] })
+		for _, n := range stopped {
 			n.start()
 			time.Sleep(time.Duration(rng.IntN(800)) * time.Millisecond)
 		}
-		for _, n := range hit {
+		for _, n := range stopped {
 			n.awaitStart()
 		}
-		c.served()
-		for _, written := range all {
+		c.awaitAllShardsUp()
+		for _, written := range workloads {
 			written.verify(c.nodes[rng.IntN(3)])
 		}
 		if t.Failed() {
@@ -58,7 +58,7 @@ func TestClusterOfDisks(t *testing.T) {
 }
 
 // served waits until all nodes see each other and all shards served, and no data lost.
-func (c *cluster) served() {
+func (c *cluster) awaitAllShardsUp() {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		c.await("all shards are served at "+n.name, func() string {

@@ -13,13 +13,13 @@ import (
 
 // TestClusterLosesNothingAtStop: in whatever way a node is told to end, it hands over
 // first. Each way has a node of its own; the last one has all keys in the end.
-func TestClusterLosesNothingAtStop(t *testing.T) {
+func TestClusterGracefulShutdownKeepsData(t *testing.T) {
 	t.Parallel()
-	ways := []struct {
+	methods := []struct {
 		name string
 		stop func(n *node)
 	}{
-		{"SHUTDOWN", func(n *node) { _, _ = n.ask("SHUTDOWN") }}, // its reply is the end of the connection
+		{"SHUTDOWN", func(n *node) { _, _ = n.do("SHUTDOWN") }}, // its reply is the end of the connection
 		{"SIGTERM, again and again", func(n *node) {
 			for range 20 {
 				n.signal(syscall.SIGTERM)
@@ -35,45 +35,45 @@ func TestClusterLosesNothingAtStop(t *testing.T) {
 	hangups := make(chan os.Signal, 1) // if nohup has started the tests, nodes would ignore them
 	ossignal.Notify(hangups, syscall.SIGHUP)
 	t.Cleanup(func() { ossignal.Stop(hangups) })
-	c := newCluster(t, len(ways)+1)
-	last := c.nodes[len(ways)]
-	reader := mute(t, c.nodes[3])
+	c := newCluster(t, len(methods)+1)
+	last := c.nodes[len(methods)]
+	reader := redirectOutputToPipe(t, c.nodes[3])
 	for _, n := range c.nodes {
 		n.start()
 	}
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 	const filled = 10000
-	fill(t, last, filled)
+	populate(t, last, filled)
 	reader.Close()
-	for i, way := range ways {
+	for i, method := range methods {
 		n := c.nodes[i]
-		ended := askUntilClosed(t, connect(t, n))
-		way.stop(n)
+		lastError := readUntilClosed(t, connect(t, n))
+		method.stop(n)
 		select {
 		case <-n.done:
-		case <-time.After(patience):
-			t.Fatalf("%s: the node has not ended", way.name)
+		case <-time.After(clusterTimeout):
+			t.Fatalf("%s: the node has not ended", method.name)
 		}
-		if refused := <-ended; refused != "" {
-			t.Errorf("%s: a client was refused before its connection ended: %s", way.name, refused)
+		if refused := <-lastError; refused != "" {
+			t.Errorf("%s: a client was refused before its connection ended: %s", method.name, refused)
 		}
 		if code := n.cmd.ProcessState.ExitCode(); code != 0 {
-			t.Errorf("%s: it ended with %d", way.name, code)
+			t.Errorf("%s: it ended with %d", method.name, code)
 		}
 		if got, err := last.client(1).DBSize(testContext(t)).Result(); err != nil || got != filled {
-			t.Fatalf("%s: %d of %d keys are left (%v)", way.name, got, filled, err)
+			t.Fatalf("%s: %d of %d keys are left (%v)", method.name, got, filled, err)
 		}
 	}
 }
 
 // askUntilClosed asks for keys on all nodes until the connection ends, and then tells what it
 // was refused with, if it was.
-func askUntilClosed(t *testing.T, conn *client.Conn) (refused chan string) {
+func readUntilClosed(t *testing.T, conn *client.Conn) (refused chan string) {
 	refused = make(chan string, 1)
 	go func() {
 		text := ""
 		for {
-			v, err := conn.Do(hangLimit, "MGET", "a", "b", "c", "d", "e", "f", "g", "h")
+			v, err := conn.Do(replyTimeout, "MGET", "a", "b", "c", "d", "e", "f", "g", "h")
 			if err != nil {
 				refused <- text
 				return
@@ -87,7 +87,7 @@ func askUntilClosed(t *testing.T, conn *client.Conn) (refused chan string) {
 }
 
 // mute has the node write what it writes into a pipe, whose reader it returns.
-func mute(t *testing.T, n *node) *os.File {
+func redirectOutputToPipe(t *testing.T, n *node) *os.File {
 	t.Helper()
 	r, w, err := os.Pipe()
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 // A node that still waits for others says so to its clients, as a Redis does that
 // reads its files. Their connections go on once it serves.
-func TestClusterAnswersBeforeItServes(t *testing.T) {
+func TestClusterRepliesLoadingWhileStarting(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.pass = "secret"
@@ -18,9 +18,9 @@ func TestClusterAnswersBeforeItServes(t *testing.T) {
 	first.start()
 	early := connect(t, first)
 	const loading = "-LOADING Troupe is starting: "
-	for _, say := range []struct {
-		words string
-		want  string
+	for _, tc := range []struct {
+		command string
+		want    string
 	}{
 		{"PING", "-NOAUTH"},
 		{"AUTH wrong", "-WRONGPASS"},
@@ -43,8 +43,8 @@ func TestClusterAnswersBeforeItServes(t *testing.T) {
 		{"EXEC", "*"},
 		{"UNWATCH", "+OK"},
 	} {
-		if got := do(t, early, strings.Fields(say.words)...); !strings.HasPrefix(got, say.want) {
-			t.Errorf("%s: %s, want %s…", say.words, got, say.want)
+		if got := do(t, early, strings.Fields(tc.command)...); !strings.HasPrefix(got, tc.want) {
+			t.Errorf("%s: %s, want %s…", tc.command, got, tc.want)
 		}
 	}
 	expectLoading(t, early, "loading:1")
@@ -56,9 +56,9 @@ func TestClusterAnswersBeforeItServes(t *testing.T) {
 	})
 	c.start(c.nodes[1])
 	first.awaitStart()
-	for _, say := range [][2]string{{"SET a 1", "+OK"}, {"GET a", `"1"`}, {"MSET a 1 b 2", "+OK"}, {"CLIENT GETNAME", `"early"`}} {
-		if got := do(t, early, strings.Fields(say[0])...); got != say[1] {
-			t.Errorf("%s: %s, want %s", say[0], got, say[1])
+	for _, tc := range [][2]string{{"SET a 1", "+OK"}, {"GET a", `"1"`}, {"MSET a 1 b 2", "+OK"}, {"CLIENT GETNAME", `"early"`}} {
+		if got := do(t, early, strings.Fields(tc[0])...); got != tc[1] {
+			t.Errorf("%s: %s, want %s", tc[0], got, tc[1])
 		}
 	}
 	expectLoading(t, early, "loading:0")
@@ -66,13 +66,13 @@ func TestClusterAnswersBeforeItServes(t *testing.T) {
 
 // A command that is more than a client may send before it has logged in is refused with LOADING too, as the node
 // does not know yet whether its cluster wants a password. Clients try again after that, but not after an error of the protocol.
-func TestClusterRefusesLongCommandsBeforeItServes(t *testing.T) {
+func TestClusterRepliesLoadingToLongCommands(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 2).nodes[0]
 	n.start()
-	for _, words := range []string{"MSET a 1 b 2 c 3 d 4 e 5", "SET a " + strings.Repeat("x", resp.UnauthMaxBulk+1)} {
-		if got := do(t, connect(t, n), strings.Fields(words)...); !strings.HasPrefix(got, "-LOADING") {
-			t.Errorf("%.30s: %s", words, got)
+	for _, line := range []string{"MSET a 1 b 2 c 3 d 4 e 5", "SET a " + strings.Repeat("x", resp.UnauthMaxBulk+1)} {
+		if got := do(t, connect(t, n), strings.Fields(line)...); !strings.HasPrefix(got, "-LOADING") {
+			t.Errorf("%.30s: %s", line, got)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func TestClusterRefusesLongCommandsBeforeItServes(t *testing.T) {
 // expectLoading looks for what INFO says of loading.
 func expectLoading(t *testing.T, conn *client.Conn, want string) {
 	t.Helper()
-	info, err := conn.Do(limit, "INFO", "persistence")
+	info, err := conn.Do(waitTimeout, "INFO", "persistence")
 	if err != nil || !strings.Contains(string(info.Text), "\n"+want+"\r") {
 		t.Errorf("INFO, which must say %s: %s %v", want, info.Text, err)
 	}
@@ -91,7 +91,7 @@ func connect(t *testing.T, n *node) (conn *client.Conn) {
 	t.Helper()
 	n.c.await(n.name+" takes connections", func() string {
 		var err error
-		if conn, err = client.Dial(n.addr(), hangLimit); err != nil {
+		if conn, err = client.Dial(n.addr(), replyTimeout); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -101,9 +101,9 @@ func connect(t *testing.T, n *node) (conn *client.Conn) {
 }
 
 // A node that is told to end while it waits for others does so, without a complaint.
-func TestClusterStopsBeforeItServes(t *testing.T) {
+func TestClusterStopsCleanlyWhileStarting(t *testing.T) {
 	t.Parallel()
-	for _, way := range []string{"SIGTERM", "SHUTDOWN"} {
+	for _, method := range []string{"SIGTERM", "SHUTDOWN"} {
 		c := newCluster(t, 2)
 		n := c.nodes[0]
 		n.start()
@@ -111,7 +111,7 @@ func TestClusterStopsBeforeItServes(t *testing.T) {
 		if got := do(t, early, "PING"); !strings.HasPrefix(got, "-LOADING") {
 			t.Errorf("PING: %s", got)
 		}
-		if way == "SHUTDOWN" {
+		if method == "SHUTDOWN" {
 			if err := early.Send([]byte("SHUTDOWN"), []byte("NOSAVE")); err != nil {
 				t.Fatal(err)
 			}
@@ -120,7 +120,7 @@ func TestClusterStopsBeforeItServes(t *testing.T) {
 			n.terminate()
 		}
 		if code := n.cmd.ProcessState.ExitCode(); code != 0 || n.stderr.String() != "" {
-			t.Errorf("%s: exit code %d, standard error: %s", way, code, n.stderr.String())
+			t.Errorf("%s: exit code %d, standard error: %s", method, code, n.stderr.String())
 		}
 	}
 }

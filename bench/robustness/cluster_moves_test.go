@@ -17,7 +17,7 @@ import (
 )
 
 // fill stores keys so that shards take a while to move.
-func fill(t *testing.T, n *node, keys int) {
+func populate(t *testing.T, n *node, keys int) {
 	t.Helper()
 	const batch = 500
 	client, ctx := n.client(1), testContext(t)
@@ -39,31 +39,31 @@ func fill(t *testing.T, n *node, keys int) {
 // nodes join, are drained and leave, and shards move to and fro.
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	t.Parallel()
-	seed := random(t)
+	seed := testSeed(t)
 	c := startCluster(t, 3)
 	first, second, drained := c.nodes[0], c.nodes[1], c.nodes[2]
 	const filled = 20000
-	fill(t, first, filled)
+	populate(t, first, filled)
 	staying := startTraffic(t, seed, 2, first, second)
 	leaving := startTraffic(t, seed+1, 2, drained)
 
-	joined := c.add()
+	joined := c.addNode()
 	c.start(joined)
 	joining := startTraffic(t, seed+2, 1, joined)
-	c.settle(c.nodes...)
-	first.order("TROUPE", "DRAIN", drained.name)
-	c.awaitEmpty(first, drained)
+	c.awaitBalanced(c.nodes...)
+	first.mustDo("TROUPE", "DRAIN", drained.name)
+	c.awaitDrained(first, drained)
 	leaving.verify(drained) // who is drained goes on serving its clients
 	drained.terminate()
-	c.settle(first, second, joined)
-	joining.end()
+	c.awaitBalanced(first, second, joined)
+	joining.stop()
 	joined.terminate()
-	c.settle(first, second)
+	c.awaitBalanced(first, second)
 
 	staying.verify(second)
 	leaving.verify(first)
 	joining.verify(first)
-	want := filled + int64(len(staying.stored())+len(leaving.stored())+len(joining.stored()))
+	want := filled + int64(len(staying.storedKeys())+len(leaving.storedKeys())+len(joining.storedKeys()))
 	if got, err := first.client(1).DBSize(testContext(t)).Result(); err != nil || got != want {
 		t.Errorf("DBSIZE is %d %v, want %d", got, err, want)
 	}
@@ -76,13 +76,13 @@ var (
 
 // pipelinesInOrder: commands of one pipeline take effect in their order, whatever
 // moves between them.
-func pipelinesInOrder(t *testing.T, c *cluster, until time.Time) {
+func checkPipelineOrder(t *testing.T, c *cluster, until time.Time) {
 	const clients, keys, depth = 6, 32, 24
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range clients {
 		via := c.nodes[i%3]
 		client, ctx := via.client(1), context.Background()
-		group.Go(func() {
+		wg.Go(func() {
 			for round := 0; time.Now().Before(until) && !t.Failed(); round++ {
 				key := fmt.Sprintf("order:%d.%d", i, round%keys)
 				var got []*redis.IntCmd
@@ -99,18 +99,18 @@ func pipelinesInOrder(t *testing.T, c *cluster, until time.Time) {
 						return
 					}
 				}
-				time.Sleep(traderPause)
+				time.Sleep(trafficPause)
 			}
 		})
 	}
-	group.Wait()
+	wg.Wait()
 }
 
 // TestClusterServesAtOnce: whoever says that it listens serves all keys, while the
 // other founders still come and the first shards move to them.
-func TestClusterServesAtOnce(t *testing.T) {
+func TestClusterServesDuringBootstrap(t *testing.T) {
 	t.Parallel()
-	seed := random(t)
+	seed := testSeed(t)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
 		n.start()
@@ -120,17 +120,17 @@ func TestClusterServesAtOnce(t *testing.T) {
 		n.awaitStart()
 		all = append(all, startTraffic(t, seed+uint64(i), 2, n))
 	}
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 	for _, tr := range all {
 		tr.verify(c.nodes[1])
 	}
 }
 
 // awaitEmpty waits until a node that is drained may end.
-func (c *cluster) awaitEmpty(from, drained *node) {
+func (c *cluster) awaitDrained(from, drained *node) {
 	c.t.Helper()
 	c.await(drained.name+" is empty", func() string {
-		st := from.view()
+		st := from.mustStatus()
 		m := memberOf(st, drained.name)
 		if m == nil || m.State != "leaving" || !st.Drained(m) {
 			return fmt.Sprintf("%+v", m)
@@ -140,43 +140,43 @@ func (c *cluster) awaitEmpty(from, drained *node) {
 }
 
 // mover moves shards to nodes at random until it is told to end.
-type mover struct {
-	stop  chan struct{}
-	group sync.WaitGroup
+type shardMover struct {
+	done  chan struct{}
+	wg    sync.WaitGroup
 	moves int
 }
 
 const moverPause = 30 * time.Millisecond
 
-func startMover(c *cluster, seed uint64) *mover {
-	m := &mover{stop: make(chan struct{})}
+func startShardMover(c *cluster, seed uint64) *shardMover {
+	m := &shardMover{done: make(chan struct{})}
 	r := rand.New(rand.NewPCG(seed, 0))
-	shards := len(c.nodes[0].view().Shards)
-	m.group.Go(func() {
+	shards := len(c.nodes[0].mustStatus().Shards)
+	m.wg.Go(func() {
 		for {
 			select {
-			case <-m.stop:
+			case <-m.done:
 				return
 			case <-time.After(moverPause):
 			}
-			ask, to := c.nodes[r.IntN(len(c.nodes))], c.nodes[r.IntN(len(c.nodes))]
+			via, to := c.nodes[r.IntN(len(c.nodes))], c.nodes[r.IntN(len(c.nodes))]
 			// Refused if it moves already, or is there.
-			v, err := ask.ask("TROUPE", "MOVE", strconv.Itoa(r.IntN(shards)), to.name)
+			v, err := via.do("TROUPE", "MOVE", strconv.Itoa(r.IntN(shards)), to.name)
 			if err == nil && v.Kind != client.Error {
 				m.moves++
 			}
 		}
 	})
-	c.t.Cleanup(m.end)
+	c.t.Cleanup(m.stop)
 	return m
 }
 
-func (m *mover) end() {
+func (m *shardMover) stop() {
 	select {
-	case <-m.stop:
+	case <-m.done:
 	default:
-		close(m.stop)
-		m.group.Wait()
+		close(m.done)
+		m.wg.Wait()
 	}
 }
 
@@ -184,24 +184,24 @@ func (m *mover) end() {
 // and fro, a node joins, and is drained.
 func TestClusterWhileShardsMove(t *testing.T) {
 	t.Parallel()
-	seed := random(t)
+	seed := testSeed(t)
 	c := startCluster(t, 3)
-	mover := startMover(c, seed)
+	mover := startShardMover(c, seed)
 	until := time.Now().Add(*churn)
-	var group sync.WaitGroup
-	group.Go(func() { pipelinesInOrder(t, c, until) })
-	group.Go(func() { slotAwareWhileShardsMove(t, c, until) })
-	recorded := checkWhile(t, c, seed, func() { time.Sleep(time.Until(until)) })
-	group.Wait()
-	mover.end()
+	var wg sync.WaitGroup
+	wg.Go(func() { checkPipelineOrder(t, c, until) })
+	wg.Go(func() { checkClusterModeDuringMoves(t, c, until) })
+	recorded := checkHistoriesDuring(t, c, seed, func() { time.Sleep(time.Until(until)) })
+	wg.Wait()
+	mover.stop()
 	if t.Logf("%d histories, %d moves by hand", recorded, mover.moves); mover.moves == 0 {
 		t.Error("no shard was moved by hand")
 	}
-	checkWhile(t, c, seed+1000, func() {
-		c.start(c.add())
-		c.settle(c.nodes...)
-		c.nodes[0].order("TROUPE", "DRAIN", c.nodes[3].name)
-		c.awaitEmpty(c.nodes[0], c.nodes[3])
+	checkHistoriesDuring(t, c, seed+1000, func() {
+		c.start(c.addNode())
+		c.awaitBalanced(c.nodes...)
+		c.nodes[0].mustDo("TROUPE", "DRAIN", c.nodes[3].name)
+		c.awaitDrained(c.nodes[0], c.nodes[3])
 	})
 }
 
@@ -211,7 +211,7 @@ func movingModel() porcupine.Model {
 	m := model
 	m.Step = func(s, input, output any) (bool, any) {
 		next, o := s.(state), input.(operation)
-		if o.kind == block && output == null && next.watch[o.client] != 0 {
+		if o.kind == multiExec && output == null && next.watch[o.client] != 0 {
 			next.watch[o.client] = 0
 			return true, next
 		}
@@ -222,54 +222,54 @@ func movingModel() porcupine.Model {
 
 // checkWhile records and checks histories of clients of the first three nodes for as
 // long as something goes on.
-func checkWhile(t *testing.T, c *cluster, seed uint64, goesOn func()) (recorded int) {
+func checkHistoriesDuring(t *testing.T, c *cluster, seed uint64, action func()) (recorded int) {
 	t.Helper()
 	addrs := []string{c.nodes[0].addr(), c.nodes[1].addr(), c.nodes[2].addr()}
-	over := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(over)
-		goesOn()
+		defer close(done)
+		action()
 	}()
 	for ; ; recorded++ {
 		select {
-		case <-over:
+		case <-done:
 			if recorded > 0 {
 				return recorded
 			}
 		default:
 		}
 		first := seed + uint64(recorded)
-		h := recordOver(t, addrs, first)
-		result, info := porcupine.CheckOperationsVerbose(movingModel(), h, decideLimit)
+		h := recordClusterHistory(t, addrs, first)
+		result, info := porcupine.CheckOperationsVerbose(movingModel(), h, checkerTimeout)
 		if result != porcupine.Ok {
 			t.Errorf("history of -seed %d: %s", first, result)
-			explain(t, withPending(movingModel(), func(s state, input any) state {
+			explainFailure(t, withPending(movingModel(), func(s state, input any) state {
 				s.run(input.(operation))
 				return s
 			}), h)
 			if *visualize != "" {
 				_ = porcupine.VisualizePath(movingModel(), info, *visualize)
 			}
-			<-over
+			<-done
 			return recorded
 		}
 	}
 }
 
 // recordOver is record with clients of several nodes.
-func recordOver(t *testing.T, addrs []string, seed uint64) []porcupine.Operation {
+func recordClusterHistory(t *testing.T, addrs []string, seed uint64) []porcupine.Operation {
 	t.Helper()
 	ctx := testContext(t)
 	loadHistoryLibrary(t, addrs[0])
 	keys := spreadKeys(fmt.Sprintf("%x:", seed), historyKeys, 16)
 	start := time.Now()
-	var group sync.WaitGroup
-	clients := make([]*historian, historyClients)
+	var wg sync.WaitGroup
+	clients := make([]*historyClient, historyClients)
 	for i := range clients {
-		clients[i] = &historian{
+		clients[i] = &historyClient{
 			ctx: ctx, id: i, keys: keys, start: start, rand: rand.New(rand.NewPCG(seed, uint64(i))),
 			client: redis.NewClient(&redis.Options{
-				Addr: addrs[i%len(addrs)], PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: limit, ContextTimeoutEnabled: true,
+				Addr: addrs[i%len(addrs)], PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
 			}),
 		}
 		defer clients[i].client.Close()
@@ -278,9 +278,9 @@ func recordOver(t *testing.T, addrs []string, seed uint64) []porcupine.Operation
 		}
 	}
 	for _, c := range clients {
-		group.Go(c.live)
+		wg.Go(c.run)
 	}
-	group.Wait()
+	wg.Wait()
 	var all []porcupine.Operation
 	for _, c := range clients {
 		if c.err != nil {

@@ -9,17 +9,17 @@ func TestClusterNameInUse(t *testing.T) {
 	c := startCluster(t, 2)
 	for _, dir := range []string{"", t.TempDir()} {
 		for _, first := range c.nodes[:2] {
-			second := c.add()
+			second := c.addNode()
 			second.name, second.dir = first.name, dir
-			second.refused("node "+first.name+" runs already, at "+first.addr(), "--name")
+			second.expectStartupFailure("node "+first.name+" runs already, at "+first.addr(), "--name")
 		}
 	}
-	c.settle(c.nodes[:2]...)
+	c.awaitBalanced(c.nodes[:2]...)
 
 	first := c.nodes[1]
 	first.kill()
-	again := c.add() // at other ports
+	again := c.addNode() // at other ports
 	again.name = first.name
 	c.start(again)
-	c.settle(c.nodes[0], again)
+	c.awaitBalanced(c.nodes[0], again)
 }

@@ -11,36 +11,36 @@ import (
 // TestClusterPairCut: only the way between two nodes is cut, under transactions. Their clients and those of the third are answered
 // while that lasts, the cluster says what is the matter, and the history is that of one Redis. Where the machine refuses networks, a
 // proxy is the network.
-func TestClusterPairCut(t *testing.T) {
-	inside, refused := ownNetwork(t, "nsenter", "sh")
+func TestClusterPartialPartition(t *testing.T) {
+	inside, refused := runInNetworkNamespace(t, "nsenter", "sh")
 	switch {
 	case inside:
-		cutPair(t, wireUp)
+		runPartialPartition(t, newNamespaceNetwork)
 	case refused != "":
 		t.Log("by a proxy, as a network of its own is refused:", refused)
-		cutPair(t, behindProxy)
+		runPartialPartition(t, newProxyNetwork)
 	}
 }
 
-func cutPair(t *testing.T, connect func(*testing.T, *cluster) network) {
+func runPartialPartition(t *testing.T, connect func(*testing.T, *cluster) network) {
 	c := newCluster(t, 3, "--insecure")
 	c.pass = "secret"
-	between := connect(t, c)
+	fabric := connect(t, c)
 	c.start(c.nodes...)
-	c.settle(c.nodes...)
-	c.inSync(c.nodes...)
-	third, pair := c.leads()
+	c.awaitBalanced(c.nodes...)
+	c.awaitInSync(c.nodes...)
+	third, pair := c.awaitLeader()
 	a, b := pair[0], pair[1]
-	q := startInquest(c, random(t), mixed(a, b, third), c.nodes...)
+	q := startFaultHistory(c, testSeed(t), mixedPlacement(a, b, third), c.nodes...)
 	time.Sleep(warmUp)
-	between.cut(a, b)
-	between.cut(b, a)
-	if p, is := between.(*proxy); is {
-		p.giveUp()
+	fabric.cut(a, b)
+	fabric.cut(b, a)
+	if p, is := fabric.(*proxy); is {
+		p.resetCutConns()
 	}
 	for _, n := range c.nodes {
 		c.await(n.name+" tells of the cut", func() string {
-			p := troupe(t, "cluster", "status", "--host", n.host, "--port", fmt.Sprint(n.port), "--pass", c.pass)
+			p := startTroupe(t, "cluster", "status", "--host", n.host, "--port", fmt.Sprint(n.port), "--pass", c.pass)
 			p.exitCode(t)
 			if out := p.stdout.String(); !strings.Contains(out, "reach") || !strings.Contains(out, "between them") || strings.Contains(out, "forget") {
 				return out + p.stderr.String()
@@ -49,19 +49,19 @@ func cutPair(t *testing.T, connect func(*testing.T, *cluster) network) {
 		})
 	}
 	for _, n := range c.nodes { // an answer comes, whichever it is
-		if _, err := n.ask(append([]string{"MGET"}, q.keys[:]...)...); err != nil {
+		if _, err := n.do(append([]string{"MGET"}, q.keys[:]...)...); err != nil {
 			t.Errorf("MGET at %s: %v", n.name, err)
 		}
 	}
 	c.await("keys that the third node has are free", func() string {
-		if v, err := third.ask("MGET", q.keys[3], q.keys[4]); err != nil || len(v.Text) > 0 {
+		if v, err := third.do("MGET", q.keys[3], q.keys[4]); err != nil || len(v.Text) > 0 {
 			return fmt.Sprint(v.Format(), err)
 		}
 		return ""
 	})
-	q.end() // so no client waits for the way to come back
-	between.heal(a, b)
-	between.heal(b, a)
+	q.stop() // so no client waits for the way to come back
+	fabric.heal(a, b)
+	fabric.heal(b, a)
 	for _, key := range q.keys {
 		c.awaitServed(a, key)
 		c.awaitServed(b, key)

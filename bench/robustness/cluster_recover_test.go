@@ -14,7 +14,7 @@ import (
 )
 
 // held returns how much the node has that tells a status, with its copies.
-func held(st *session.ClusterStatus) (keys int64, shards int) {
+func survivingData(st *session.ClusterStatus) (keys int64, shards int) {
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; n.Number == st.Self || slices.Contains(n.InSync, st.Self) {
 			keys, shards = keys+n.Keys, shards+n.Shards
@@ -25,88 +25,88 @@ func held(st *session.ClusterStatus) (keys int64, shards int) {
 
 // TestClusterRecovered: two of three nodes are gone for good. The third one is told to go
 // on without them, and has all of its keys and those of its copy; the same two join again, with nothing.
-func TestClusterRecovered(t *testing.T) {
+func TestClusterRecoversFromQuorumLoss(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.losesData = true
-	left := c.nodes[2]
+	survivor := c.nodes[2]
 	const keys = 300
 	for i := range keys {
-		left.order("SET", fmt.Sprint("key", i), "v")
+		survivor.mustDo("SET", fmt.Sprint("key", i), "v")
 	}
-	c.inSync(c.nodes...)
+	c.awaitInSync(c.nodes...)
 	own, shards := int64(0), 0
 	c.await("the keys to be counted at all nodes", func() string {
-		st, all := left.view(), int64(0)
+		st, all := survivor.mustStatus(), int64(0)
 		for i := range st.Nodes {
 			all += max(0, st.Nodes[i].Keys)
 		}
-		own, shards = held(st)
+		own, shards = survivingData(st)
 		if all != keys {
 			return fmt.Sprint(all)
 		}
 		return ""
 	})
-	if v, err := left.ask("TROUPE", "RECOVER", "YES"); err != nil || !strings.Contains(string(v.Text), "nothing to recover") {
+	if v, err := survivor.do("TROUPE", "RECOVER", "YES"); err != nil || !strings.Contains(string(v.Text), "nothing to recover") {
 		t.Errorf("a cluster that is well: %s, %v", v.Text, err)
 	}
 	c.nodes[0].kill()
 	c.nodes[1].kill()
 	c.await("the loss of most nodes", func() string {
-		if m := left.view().Missing; m == nil || len(m.Nodes) != 2 {
+		if m := survivor.mustStatus().Missing; m == nil || len(m.Nodes) != 2 {
 			return fmt.Sprintf("%+v", m)
 		} else if m.Keys < 0 || m.Keys > keys-own { // as it heard last, which may be a while ago
 			t.Errorf("%d keys are missing, of %d this node has %d", m.Keys, keys, own)
 		}
 		return ""
 	})
-	if v, err := left.ask("TROUPE", "RECOVER"); err != nil || !strings.Contains(string(v.Text), fmt.Sprintf(" keys in %d shards, which are lost for good", 16-shards)) {
+	if v, err := survivor.do("TROUPE", "RECOVER"); err != nil || !strings.Contains(string(v.Text), fmt.Sprintf(" keys in %d shards, which are lost for good", 16-shards)) {
 		t.Errorf("without YES: %s, %v", v.Text, err)
 	}
-	left.order("TROUPE", "RECOVER", "YES")
+	survivor.mustDo("TROUPE", "RECOVER", "YES")
 	c.await("all shards to be served", func() string {
-		if st := left.view(); slices.ContainsFunc(st.Shards, func(s session.ShardStatus) bool { return !s.Up }) {
+		if st := survivor.mustStatus(); slices.ContainsFunc(st.Shards, func(s session.ShardStatus) bool { return !s.Up }) {
 			return "some are not"
 		}
 		return ""
 	})
-	if got := left.order("DBSIZE"); got != strconv.FormatInt(own, 10) {
+	if got := survivor.mustDo("DBSIZE"); got != strconv.FormatInt(own, 10) {
 		t.Errorf("%s keys are left of %d", got, own)
 	}
 	c.nodes[0].start()
 	c.nodes[1].start()
-	c.settle(c.nodes...)
-	if got := c.nodes[0].order("DBSIZE"); got != strconv.FormatInt(own, 10) {
+	c.awaitBalanced(c.nodes...)
+	if got := c.nodes[0].mustDo("DBSIZE"); got != strconv.FormatInt(own, 10) {
 		t.Errorf("%s keys with the two that are back, of %d", got, own)
 	}
 }
 
 // TestClusterRecoveredUnderWrites: the node that is left has changes that no partner has confirmed. It tells its status all
 // the same, and can be told to go on.
-func TestClusterRecoveredUnderWrites(t *testing.T) {
+func TestClusterRecoversWithUncommittedWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.losesData = true
-	left := c.nodes[2]
-	c.inSync(c.nodes...)
+	survivor := c.nodes[2]
+	c.awaitInSync(c.nodes...)
 	c.nodes[0].signal(syscall.SIGSTOP)
 	c.nodes[1].signal(syscall.SIGSTOP)
 	var writers sync.WaitGroup
 	for i := range 32 { // some of these keys are its own
-		writers.Go(func() { _, _ = left.ask("SET", fmt.Sprint("key", i), "v") })
+		writers.Go(func() { _, _ = survivor.do("SET", fmt.Sprint("key", i), "v") })
 	}
 	writers.Wait()
 	c.nodes[0].kill()
 	c.nodes[1].kill()
 	c.await("the loss of most nodes", func() string {
-		if m := left.view().Missing; m == nil || len(m.Nodes) != 2 {
+		if m := survivor.mustStatus().Missing; m == nil || len(m.Nodes) != 2 {
 			return fmt.Sprintf("%+v", m)
 		}
 		return ""
 	})
-	left.order("TROUPE", "RECOVER", "YES")
+	survivor.mustDo("TROUPE", "RECOVER", "YES")
 	c.await("writes to be taken", func() string {
-		if v, err := left.ask("MSET", "a", "1", "b", "2", "c", "3"); err != nil || string(v.Text) != "OK" {
+		if v, err := survivor.do("MSET", "a", "1", "b", "2", "c", "3"); err != nil || string(v.Text) != "OK" {
 			return fmt.Sprint(string(v.Text), err)
 		}
 		return ""
@@ -115,22 +115,22 @@ func TestClusterRecoveredUnderWrites(t *testing.T) {
 
 // TestClusterRecoveredAtStart: all nodes are killed, and only one comes back. It says whom it waits for, goes on alone when
 // it is told to, with the keys on its disk, and the others give up theirs when they come back after all.
-func TestClusterRecoveredAtStart(t *testing.T) {
+func TestClusterRecoversDuringStartup(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
 	c.losesData = true
 	const keys = 500
-	fill(t, c.nodes[0], keys)
-	left := c.nodes[2]
-	c.inSync(c.nodes...)
+	populate(t, c.nodes[0], keys)
+	survivor := c.nodes[2]
+	c.awaitInSync(c.nodes...)
 	own := ""
 	c.await("the keys to be counted at all nodes", func() string {
-		st, all := left.view(), int64(0)
+		st, all := survivor.mustStatus(), int64(0)
 		for i := range st.Nodes {
 			all += max(0, st.Nodes[i].Keys)
 		}
-		has, _ := held(st)
-		own = fmt.Sprint(has)
+		count, _ := survivingData(st)
+		own = fmt.Sprint(count)
 		if all != keys {
 			return fmt.Sprint(all)
 		}
@@ -139,28 +139,28 @@ func TestClusterRecoveredAtStart(t *testing.T) {
 	for _, n := range c.nodes {
 		n.kill()
 	}
-	left.start()
+	survivor.start()
 	c.await("the node to answer", func() string {
-		v, err := left.ask("TROUPE", "RECOVER")
+		v, err := survivor.do("TROUPE", "RECOVER")
 		if err != nil || !strings.Contains(string(v.Text), "which are lost for good") {
 			return fmt.Sprint(string(v.Text), err)
 		}
 		return ""
 	})
-	if m := left.view().Missing; m == nil || !slices.Equal(m.Nodes, []string{"n1", "n2"}) {
+	if m := survivor.mustStatus().Missing; m == nil || !slices.Equal(m.Nodes, []string{"n1", "n2"}) {
 		t.Errorf("missing: %+v", m)
 	}
-	if v, err := left.ask("GET", "fill:1"); err != nil || !strings.HasPrefix(string(v.Text), "LOADING") {
+	if v, err := survivor.do("GET", "fill:1"); err != nil || !strings.HasPrefix(string(v.Text), "LOADING") {
 		t.Errorf("GET: %s, %v", v.Text, err)
 	}
-	left.order("TROUPE", "RECOVER", "YES")
-	left.awaitStart()
-	if got := left.order("DBSIZE"); got != own {
+	survivor.mustDo("TROUPE", "RECOVER", "YES")
+	survivor.awaitStart()
+	if got := survivor.mustDo("DBSIZE"); got != own {
 		t.Errorf("%s keys are left of %s", got, own)
 	}
 	c.start(c.nodes[:2]...)
-	c.settle(c.nodes...)
-	if got := c.nodes[0].order("DBSIZE"); got != own {
+	c.awaitBalanced(c.nodes...)
+	if got := c.nodes[0].mustDo("DBSIZE"); got != own {
 		t.Errorf("%s keys with the two that are back, of %s", got, own)
 	}
 	for _, n := range c.nodes[:2] {

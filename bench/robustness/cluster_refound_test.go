@@ -7,7 +7,7 @@ import (
 
 // Nodes without --dir forget their cluster with their process. As long as one of them
 // remembers it the others wait and say why; once nobody does they found one anew.
-func TestClusterFoundedAnew(t *testing.T) {
+func TestClusterBootstrapsAgain(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	first, second, third := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -29,5 +29,5 @@ func TestClusterFoundedAnew(t *testing.T) {
 	for _, n := range c.nodes {
 		n.awaitStart()
 	}
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 }

@@ -20,7 +20,7 @@ func startWithDirs(t *testing.T, n int, flags ...string) *cluster {
 		n.dir = t.TempDir()
 	}
 	c.start(c.nodes...)
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 	return c
 }
 
@@ -35,23 +35,23 @@ func identities(st *session.ClusterStatus) []string {
 }
 
 // TestClusterRestarts: all nodes are killed, and when they are back, in any order, it is the same cluster with the same keys.
-func TestClusterRestarts(t *testing.T) {
+func TestClusterSurvivesFullRestart(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
-	for _, copies := range []string{"1", "2"} {
-		t.Run(copies, func(t *testing.T) {
+	for _, factor := range []string{"1", "2"} {
+		t.Run(factor, func(t *testing.T) {
 			t.Parallel()
-			c := startWithDirs(t, 5, "--replication-factor", copies)
+			c := startWithDirs(t, 5, "--replication-factor", factor)
 			c.await("five voters", func() string {
-				if st := c.nodes[0].view(); len(st.Voters) != 5 {
+				if st := c.nodes[0].mustStatus(); len(st.Voters) != 5 {
 					return fmt.Sprint(st.Voters)
 				}
 				return ""
 			})
-			before := identities(c.nodes[0].view())
-			fill(t, c.nodes[0], keys)
-			if copies == "1" {
-				loseTwo(t, c)
+			before := identities(c.nodes[0].mustStatus())
+			populate(t, c.nodes[0], keys)
+			if factor == "1" {
+				checkSurvivesTwoVoterFailures(t, c)
 			}
 			restartAll(t, c, before)
 		})
@@ -59,28 +59,28 @@ func TestClusterRestarts(t *testing.T) {
 }
 
 // loseTwo: any two of five voters may be killed, and the catalog goes on.
-func loseTwo(t *testing.T, c *cluster) {
+func checkSurvivesTwoVoterFailures(t *testing.T, c *cluster) {
 	t.Helper()
-	leader, others := c.leads()
-	away := c.keyOf(leader, "away")
+	leader, others := c.awaitLeader()
+	leaderKey := c.keyOf(leader, "away")
 	leader.kill()
 	others[0].kill()
-	asked, to := others[1], others[2]
-	c.awaitState(asked, leader, "down")
-	c.awaitState(asked, others[0], "down")
-	if v, err := asked.ask("GET", away); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN ") || !strings.Contains(string(v.Text), "on its disk") {
+	via, to := others[1], others[2]
+	c.awaitState(via, leader, "down")
+	c.awaitState(via, others[0], "down")
+	if v, err := via.do("GET", leaderKey); err != nil || !strings.HasPrefix(string(v.Text), "CLUSTERDOWN ") || !strings.Contains(string(v.Text), "on its disk") {
 		t.Errorf("a key of a node that is down: %s, %v", v.Text, err)
 	}
-	shard := slices.IndexFunc(asked.view().Shards, func(s session.ShardStatus) bool { return s.Primary == memberOf(asked.view(), asked.name).Number })
-	asked.order("TROUPE", "MOVE", fmt.Sprint(shard), to.name)
+	shard := slices.IndexFunc(via.mustStatus().Shards, func(s session.ShardStatus) bool { return s.Primary == memberOf(via.mustStatus(), via.name).Number })
+	via.mustDo("TROUPE", "MOVE", fmt.Sprint(shard), to.name)
 	c.await("a shard moves where three of five are left", func() string {
-		if s := to.view().Shards[shard]; s.Primary != memberOf(to.view(), to.name).Number {
+		if s := to.mustStatus().Shards[shard]; s.Primary != memberOf(to.mustStatus(), to.name).Number {
 			return fmt.Sprintf("%+v", s)
 		}
 		return ""
 	})
 	c.start(leader, others[0])
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 }
 
 // restartAll kills all nodes under load and starts them again.
@@ -88,8 +88,8 @@ func restartAll(t *testing.T, c *cluster, before []string) {
 	t.Helper()
 	written := startTraffic(t, 1, 1, c.nodes...)
 	time.Sleep(time.Second)
-	written.end()
-	size := c.nodes[0].order("DBSIZE")
+	written.stop()
+	size := c.nodes[0].mustDo("DBSIZE")
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGKILL)
 	}
@@ -103,17 +103,17 @@ func restartAll(t *testing.T, c *cluster, before []string) {
 	for _, n := range c.nodes {
 		n.awaitStart()
 	}
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 	for _, n := range c.nodes {
-		if after := identities(n.view()); !slices.Equal(after, before) {
+		if after := identities(n.mustStatus()); !slices.Equal(after, before) {
 			t.Errorf("%s sees after the restart %v, before it was %v", n.name, after, before)
 		}
 	}
-	if got := c.nodes[1].order("DBSIZE"); got != size {
+	if got := c.nodes[1].mustDo("DBSIZE"); got != size {
 		t.Errorf("DBSIZE is %s of %s", got, size)
 	}
 	written.verify(c.nodes[4])
-	for _, s := range c.nodes[2].view().Shards {
+	for _, s := range c.nodes[2].mustStatus().Shards {
 		if s.LostAt != 0 {
 			t.Errorf("shard %d has lost its data", s.Shard)
 		}
@@ -125,16 +125,16 @@ func restartAll(t *testing.T, c *cluster, before []string) {
 
 // TestClusterStopsInTurn: nodes that are told to end one after the other hand their keys over, and the last one keeps
 // them. The others wait for it when they are started, and say so.
-func TestClusterStopsInTurn(t *testing.T) {
+func TestClusterStopsSequentially(t *testing.T) {
 	t.Parallel()
 	c := startWithDirs(t, 3)
 	written := startTraffic(t, 1, 1, c.nodes...)
 	time.Sleep(time.Second)
-	written.end()
+	written.stop()
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGTERM)
 		c.await(n.name+" ends", func() string {
-			if !n.ended() {
+			if !n.exited() {
 				return n.stdout.String()
 			}
 			return ""
@@ -156,19 +156,19 @@ func TestClusterStopsInTurn(t *testing.T) {
 	for _, n := range c.nodes {
 		n.awaitStart()
 	}
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 	written.verify(c.nodes[0])
 }
 
 // TestClusterStopsTogether: nodes that are told to end at the same time do not wait
 // for each other.
-func TestClusterStopsTogether(t *testing.T) {
+func TestClusterStopsSimultaneously(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 4)
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGTERM)
 	}
-	end := time.After(patience / 2)
+	end := time.After(clusterTimeout / 2)
 	for _, n := range c.nodes {
 		select {
 		case <-n.done:

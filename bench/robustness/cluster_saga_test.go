@@ -19,45 +19,45 @@ import (
 
 // What a clerk has heard of a transfer.
 const (
-	booked  = "booked"
-	refused = "refused"
-	unsure  = "unsure"
+	txnCommitted = "booked"
+	txnRejected  = "refused"
+	txnUnknown   = "unsure"
 )
 
 // entry is one atomic step that writes its tag into several books.
-type entry struct {
+type appendTxn struct {
 	tag     string
-	books   []string
+	lists   []string
 	outcome string
 }
 
 // ledger is books (lists) on all nodes, and clerks that write in several at once.
-type ledger struct {
-	c     *cluster
-	home  map[string]*node
-	books []string
-	stop  chan struct{}
-	group sync.WaitGroup
-	mu    sync.Mutex
-	done  []entry
+type appendWorkload struct {
+	c         *cluster
+	primaryOf map[string]*node
+	lists     []string
+	stop      chan struct{}
+	wg        sync.WaitGroup
+	mu        sync.Mutex
+	finished  []appendTxn
 }
 
 const (
-	booksPerNode  = 3
-	clerksPerNode = 3
+	listsPerNode   = 3
+	writersPerNode = 3
 )
 
-func openLedger(c *cluster, round int) *ledger {
+func newAppendWorkload(c *cluster, round int) *appendWorkload {
 	c.t.Helper()
-	l := &ledger{c: c, home: map[string]*node{}, stop: make(chan struct{})}
-	st := c.nodes[0].view()
+	l := &appendWorkload{c: c, primaryOf: map[string]*node{}, stop: make(chan struct{})}
+	st := c.nodes[0].mustStatus()
 	for _, n := range c.nodes {
 		number, found := memberOf(st, n.name).Number, 0
 		for _, s := range st.Shards {
-			if s.Primary == number && found < booksPerNode {
-				book := keyIn(fmt.Sprintf("book%d:", round), s.Shard, len(st.Shards))
-				l.home[book] = n
-				l.books = append(l.books, book)
+			if s.Primary == number && found < listsPerNode {
+				list := keyInShard(fmt.Sprintf("book%d:", round), s.Shard, len(st.Shards))
+				l.primaryOf[list] = n
+				l.lists = append(l.lists, list)
 				found++
 			}
 		}
@@ -66,23 +66,23 @@ func openLedger(c *cluster, round int) *ledger {
 }
 
 // work lets clerks loose on each node. They ask nobody else when it is gone.
-func (l *ledger) work(seed uint64) {
-	for i := range clerksPerNode * len(l.c.nodes) {
+func (l *appendWorkload) start(seed uint64) {
+	for i := range writersPerNode * len(l.c.nodes) {
 		via := l.c.nodes[i%len(l.c.nodes)]
 		client, r := via.client(1), rand.New(rand.NewPCG(seed, uint64(i)))
-		l.group.Go(func() {
+		l.wg.Go(func() {
 			for n := 0; ; n++ {
 				select {
 				case <-l.stop:
 					return
 				default:
 				}
-				t := entry{tag: fmt.Sprintf("%d.%d", i, n)}
-				for _, b := range r.Perm(len(l.books))[:2+r.IntN(2)] {
-					t.books = append(t.books, l.books[b])
+				t := appendTxn{tag: fmt.Sprintf("%d.%d", i, n)}
+				for _, b := range r.Perm(len(l.lists))[:2+r.IntN(2)] {
+					t.lists = append(t.lists, l.lists[b])
 				}
-				err := book(client, &t, r.IntN(2) == 0)
-				if !l.note(&t, err) && via.ended() {
+				err := runAppendTxn(client, &t, r.IntN(2) == 0)
+				if !l.recordOutcome(&t, err) && via.exited() {
 					return
 				}
 			}
@@ -91,13 +91,13 @@ func (l *ledger) work(seed uint64) {
 }
 
 // book writes the tag by EXEC or by a script.
-func book(client *redis.Client, t *entry, script bool) error {
+func runAppendTxn(client *redis.Client, t *appendTxn, script bool) error {
 	ctx := context.Background()
 	if script {
-		return client.Eval(ctx, `for _, k in ipairs(KEYS) do redis.call('RPUSH', k, ARGV[1]) end`, t.books, t.tag).Err()
+		return client.Eval(ctx, `for _, k in ipairs(KEYS) do redis.call('RPUSH', k, ARGV[1]) end`, t.lists, t.tag).Err()
 	}
 	_, err := client.TxPipelined(ctx, func(p redis.Pipeliner) error {
-		for _, b := range t.books {
+		for _, b := range t.lists {
 			p.RPush(ctx, b, t.tag)
 		}
 		return nil
@@ -106,61 +106,61 @@ func book(client *redis.Client, t *entry, script bool) error {
 }
 
 // note keeps the outcome, and tells whether there still is a connection.
-func (l *ledger) note(t *entry, err error) bool {
+func (l *appendWorkload) recordOutcome(t *appendTxn, err error) bool {
 	var fromServer redis.Error
 	connected := true
 	switch {
 	case err == nil || errors.Is(err, redis.Nil): // the script's own answer
-		t.outcome = booked
+		t.outcome = txnCommitted
 	case errors.As(err, &fromServer) && strings.HasPrefix(err.Error(), "CLUSTERDOWN"):
-		t.outcome = refused
+		t.outcome = txnRejected
 	case errors.As(err, &fromServer) && strings.HasPrefix(err.Error(), "UNKNOWN"):
-		t.outcome = unsure
+		t.outcome = txnUnknown
 	case errors.As(err, &fromServer):
-		l.c.t.Errorf("%v: %v", t.books, err)
+		l.c.t.Errorf("%v: %v", t.lists, err)
 		fallthrough
 	default:
-		t.outcome, connected = unsure, false
+		t.outcome, connected = txnUnknown, false
 	}
 	l.mu.Lock()
-	l.done = append(l.done, *t)
+	l.finished = append(l.finished, *t)
 	l.mu.Unlock()
 	return connected
 }
 
 // awaitAnswers writes to each book of the nodes that are left, and returns how long the longest took. While the victim
 // is down a book may be in doubt, because the victim might be alive and prepared, but no write may hang.
-func (l *ledger) awaitAnswers(victim, via *node, victimIsDown bool) time.Duration {
+func (l *appendWorkload) probeLists(victim, via *node, victimIsDown bool) time.Duration {
 	l.c.t.Helper()
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	var longest atomic.Int64
-	for _, b := range l.books {
-		if l.home[b] == victim {
+	for _, b := range l.lists {
+		if l.primaryOf[b] == victim {
 			continue
 		}
-		group.Go(func() {
-			began := time.Now()
-			v, err := via.ask("RPUSH", b, "probe")
+		wg.Go(func() {
+			start := time.Now()
+			v, err := via.do("RPUSH", b, "probe")
 			inDoubt := victimIsDown && strings.HasPrefix(string(v.Text), "CLUSTERDOWN")
-			if took := time.Since(began); err != nil || v.Kind == client.Error && !inDoubt || took > hangLimit {
+			if took := time.Since(start); err != nil || v.Kind == client.Error && !inDoubt || took > replyTimeout {
 				l.c.t.Errorf("after a crash elsewhere RPUSH %s answers %s %v after %v", b, v.Format(), err, took)
 			} else if int64(took) > longest.Load() {
 				longest.Store(int64(took))
 			}
 		})
 	}
-	group.Wait()
+	wg.Wait()
 	return time.Duration(longest.Load())
 }
 
 // audit: each transfer is in all of its books that are left, or in none, as its clerk
 // has heard.
-func (l *ledger) audit(victim, via *node) {
+func (l *appendWorkload) checkAtomicity(victim, via *node) {
 	l.c.t.Helper()
 	client, ctx := via.client(1), testContext(l.c.t)
 	content := map[string][]string{}
-	for _, b := range l.books {
-		if l.home[b] == victim {
+	for _, b := range l.lists {
+		if l.primaryOf[b] == victim {
 			continue
 		}
 		tags, err := client.LRange(ctx, b, 0, -1).Result()
@@ -173,23 +173,23 @@ func (l *ledger) audit(victim, via *node) {
 		content[b] = tags
 	}
 	count := map[string]int{}
-	for _, t := range l.done {
+	for _, t := range l.finished {
 		count[t.outcome]++
-		in, left := 0, 0
-		for _, b := range t.books {
+		in, remaining := 0, 0
+		for _, b := range t.lists {
 			if tags, ok := content[b]; ok {
-				left++
+				remaining++
 				if _, found := slices.BinarySearch(tags, t.tag); found {
 					in++
 				}
 			}
 		}
-		if in != 0 && in != left || t.outcome == booked && in != left || t.outcome == refused && in != 0 {
-			l.c.t.Errorf("transfer %s to %v, %s, is in %d of the %d books that are left", t.tag, t.books, t.outcome, in, left)
+		if in != 0 && in != remaining || t.outcome == txnCommitted && in != remaining || t.outcome == txnRejected && in != 0 {
+			l.c.t.Errorf("transfer %s to %v, %s, is in %d of the %d books that are left", t.tag, t.lists, t.outcome, in, remaining)
 		}
 	}
 	l.c.t.Logf("transfers: %v", count)
-	if count[booked] == 0 || count[refused] == 0 {
+	if count[txnCommitted] == 0 || count[txnRejected] == 0 {
 		l.c.t.Error("the test shows nothing")
 	}
 }
@@ -205,33 +205,33 @@ func countOf(tags []string, tag string) (n int) {
 
 // TestClusterSagasEndByThemselves: a node is killed in the middle of transactions that
 // it coordinates and takes part in. Each ends all or nothing, and leaves no lock once the node is back.
-func TestClusterSagasEndByThemselves(t *testing.T) {
+func TestClusterResolvesTransactionsAfterCrash(t *testing.T) {
 	t.Parallel()
-	seed := random(t)
+	seed := testSeed(t)
 	c := startCluster(t, 3, "--replication-factor", "1") // with more hardly any transaction fails
 	c.losesData = true
 	for round := range *crashes {
-		victim, others := c.leads()
+		victim, others := c.awaitLeader()
 		if round%2 == 0 {
 			victim, others = others[0], []*node{others[1], victim}
 		}
-		l := openLedger(c, round)
-		l.work(seed + uint64(round))
+		l := newAppendWorkload(c, round)
+		l.start(seed + uint64(round))
 		time.Sleep(500 * time.Millisecond)
 		victim.kill()
-		longest := l.awaitAnswers(victim, others[0], true)
+		longest := l.probeLists(victim, others[0], true)
 		t.Logf("after the crash of %s all books answer within %v", victim.name, longest)
 		c.awaitState(others[0], victim, "down")
 		time.Sleep(200 * time.Millisecond)
 		close(l.stop)
-		l.group.Wait()
+		l.wg.Wait()
 		victim.start()
 		victim.awaitStart()
-		c.settle(c.nodes...)
-		for _, b := range l.books {
+		c.awaitBalanced(c.nodes...)
+		for _, b := range l.lists {
 			c.awaitServed(others[0], b)
 		}
-		l.awaitAnswers(victim, others[0], false)
-		l.audit(victim, others[0])
+		l.probeLists(victim, others[0], false)
+		l.checkAtomicity(victim, others[0])
 	}
 }

@@ -11,20 +11,20 @@ import (
 
 // TestClusterIsOneRedis: what the tests of one node ask of it, any node of a cluster
 // does, whose clients know nothing of the others.
-func TestClusterIsOneRedis(t *testing.T) {
+func TestClusterBehavesLikeSingleRedis(t *testing.T) {
 	t.Parallel()
-	const shards, each = 16, 3
-	seed := random(t)
+	const shards, rounds = 16, 3
+	seed := testSeed(t)
 	c := startCluster(t, 3)
 	for i, n := range c.nodes {
-		t.Run(fmt.Sprintf("go-redis at %s", n.name), func(t *testing.T) { goRedis(t, n.addr(), 2+i%2) })
+		t.Run(fmt.Sprintf("go-redis at %s", n.name), func(t *testing.T) { checkGoRedis(t, n.addr(), 2+i%2) })
 	}
 	t.Run("histories of all nodes", func(t *testing.T) {
-		for i := range uint64(each) {
-			h := recordOver(t, []string{c.nodes[0].addr(), c.nodes[1].addr(), c.nodes[2].addr()}, seed+i)
-			if result := porcupine.CheckOperationsTimeout(model, h, decideLimit); result != porcupine.Ok {
+		for i := range uint64(rounds) {
+			h := recordClusterHistory(t, []string{c.nodes[0].addr(), c.nodes[1].addr(), c.nodes[2].addr()}, seed+i)
+			if result := porcupine.CheckOperationsTimeout(model, h, checkerTimeout); result != porcupine.Ok {
 				t.Errorf("history of -seed %d: %s", seed+i, result)
-				explain(t, withPending(model, func(s state, input any) state {
+				explainFailure(t, withPending(model, func(s state, input any) state {
 					s.run(input.(operation))
 					return s
 				}), h)
@@ -33,9 +33,9 @@ func TestClusterIsOneRedis(t *testing.T) {
 	})
 	t.Run("as redis-server", func(t *testing.T) {
 		oracle := target.StartRedis(t).Addr
-		for i := range uint64(each) {
+		for i := range uint64(rounds) {
 			addr := c.nodes[i%3].addr()
-			playBlocking(t, oracle, addr, seed+i)
+			compareBlockingScript(t, oracle, addr, seed+i)
 			compareScript(t, oracle, addr, shards, seed+i)
 			compareSorts(t, oracle, addr, seed+i)
 		}

@@ -18,7 +18,7 @@ var newerServers = map[string]func(testing.TB, ...string) *target.Server{
 }
 
 // toOurNames converts the name of a directive to the name under which a node shows or reports it.
-var toOurNames = strings.NewReplacer(
+var toTroupeNames = strings.NewReplacer(
 	"primary", "master", "slave-lazy", "replica-lazy", "aof-rewrite-cpu", "aof_rewrite_cpu", "-cpulist", "_cpulist",
 	"commandlog-execution-", "slowlog-log-", "commandlog-slow-execution-", "slowlog-", "availability-zone", "zone")
 
@@ -30,9 +30,9 @@ func TestEveryDirectiveOfNewerServers(t *testing.T) {
 	omitted := []string{"port", "dir", "bind", "replicaof", "slaveof", "rdma-bind", "loglevel", "io-threads"}
 	for name, start := range newerServers {
 		t.Run(name, func(t *testing.T) {
-			theirs := settingsOf(t, dial(t, start(t).Addr))
+			redisConfig := configOf(t, dial(t, start(t).Addr))
 			var text strings.Builder
-			for name, value := range theirs {
+			for name, value := range redisConfig {
 				if !strings.Contains(value, " ") || name == "proc-title-template" {
 					value = strconv.Quote(value)
 				}
@@ -40,12 +40,12 @@ func TestEveryDirectiveOfNewerServers(t *testing.T) {
 					fmt.Fprintln(&text, name, value)
 				}
 			}
-			path := putFile(t, t.TempDir(), "server.conf", text.String())
-			p := launch(t, asFileSays, path, "--port", "0")
-			ours := settingsOf(t, dial(t, p.addr(t)))
-			for name, value := range theirs {
-				ourName := toOurNames.Replace(name)
-				ourValue, known := ours[ourName]
+			path := writeFile(t, t.TempDir(), "server.conf", text.String())
+			p := launch(t, useFileSavePoints, path, "--port", "0")
+			troupeConfig := configOf(t, dial(t, p.addr(t)))
+			for name, value := range redisConfig {
+				ourName := toTroupeNames.Replace(name)
+				ourValue, known := troupeConfig[ourName]
 				reported := strings.Contains(p.stdout.String(), ": "+ourName+" ")
 				if !(known && ourValue == value) && !reported && !slices.Contains(omitted, name) {
 					t.Errorf("%s %q is neither in force nor reported; the node has %q", name, value, ourValue)
@@ -61,7 +61,7 @@ func TestStockConfigOfRedis8(t *testing.T) {
 	target.StartRedis8(t).Kill() // This skips the test if the server is not installed.
 	path := filepath.Join(filepath.Dir(os.Getenv(target.Redis8Env)), "..", "etc", "redis.conf")
 	dir := t.TempDir()
-	p := launch(t, asFileSays, path, "--port", "0", "--dir", dir, "--pidfile", "pid", "--logfile", "", "--daemonize", "no")
+	p := launch(t, useFileSavePoints, path, "--port", "0", "--dir", dir, "--pidfile", "pid", "--logfile", "", "--daemonize", "no")
 	if p.addr(t); !strings.Contains(p.stdout.String(), "array-slice-size has no effect") {
 		t.Errorf("the node does not report array-slice-size:\n%s", p.stdout.String())
 	}
@@ -72,10 +72,10 @@ func TestACLFileOfNewerServers(t *testing.T) {
 	t.Parallel()
 	for name, start := range newerServers {
 		t.Run(name, func(t *testing.T) {
-			path := putFile(t, t.TempDir(), "users.acl", "")
+			path := writeFile(t, t.TempDir(), "users.acl", "")
 			source := dial(t, start(t, "--aclfile", path).Addr)
 			do(t, source, "ACL", "SETUSER", "app", "on", ">pw", "~app:*", "+@all", "-hexpire", "-del", "(~other +get +httl)")
-			all, err := source.Do(limit, "COMMAND", "LIST")
+			all, err := source.Do(waitTimeout, "COMMAND", "LIST")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -103,17 +103,17 @@ func TestACLFileOfNewerServers(t *testing.T) {
 }
 
 // TestUnsafeRulesStopTheStart checks that nothing is skipped that would leave a client with more access than intended.
-func TestUnsafeRulesStopTheStart(t *testing.T) {
+func TestUnsafeRulesPreventStartup(t *testing.T) {
 	t.Parallel()
-	for line, says := range map[string]string{
+	for line, wantText := range map[string]string{
 		"user app on +@all db=1,2":   "some databases is not supported",
 		"user app on +@all resetdbs": "some databases is not supported",
 		"user app on +@all -flushal": "Unknown command",
 		"tls-auth-clients-user CN":   "only off is supported",
 		"unixsocketgroup web":        "the socket belongs to",
 	} {
-		p := launch(t, nil, putFile(t, t.TempDir(), "a.conf", "port 0\n"+line))
-		if code := p.exitCode(t); code != 1 || !strings.Contains(p.stderr.String(), says) {
+		p := launch(t, nil, writeFile(t, t.TempDir(), "a.conf", "port 0\n"+line))
+		if code := p.exitCode(t); code != 1 || !strings.Contains(p.stderr.String(), wantText) {
 			t.Errorf("%s: exit code %d, %s", line, code, p.stderr.String())
 		}
 	}

@@ -18,9 +18,9 @@ import (
 )
 
 // asFileSays keeps launch from overruling the save points of a file.
-var asFileSays = []string{"TROUPE_SAVE=", "TROUPE_CONSOLE_PORT=0"}
+var useFileSavePoints = []string{"TROUPE_SAVE=", "TROUPE_CONSOLE_PORT=0"}
 
-func putFile(t *testing.T, dir, name, text string) (path string) {
+func writeFile(t *testing.T, dir, name, text string) (path string) {
 	t.Helper()
 	path = filepath.Join(dir, name)
 	if err := os.WriteFile(path, []byte(text), 0o640); err != nil {
@@ -29,14 +29,14 @@ func putFile(t *testing.T, dir, name, text string) (path string) {
 	return path
 }
 
-func textOfFile(path string) string {
+func readFileOrEmpty(path string) string {
 	text, _ := os.ReadFile(path) // none is empty
 	return string(text)
 }
 
-func settingsOf(t *testing.T, c *client.Conn) map[string]string {
+func configOf(t *testing.T, c *client.Conn) map[string]string {
 	t.Helper()
-	v, err := c.Do(limit, "CONFIG", "GET", "*")
+	v, err := c.Do(waitTimeout, "CONFIG", "GET", "*")
 	if err != nil || len(v.Elems) == 0 {
 		t.Fatal(v.Format(), err)
 	}
@@ -48,46 +48,46 @@ func settingsOf(t *testing.T, c *client.Conn) map[string]string {
 }
 
 // inForceOrNamed checks that each directive of a file has the value that Redis has, or that the node has said why not.
-func inForceOrNamed(t *testing.T, path, said string, ours, theirs map[string]string, but ...string) {
+func expectAppliedOrReported(t *testing.T, path, output string, troupeConfig, redisConfig map[string]string, except ...string) {
 	t.Helper()
 	directives, err := conf.Read(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, d := range directives {
-		if ours[d.Name] != theirs[d.Name] && !strings.Contains(said, d.Location()+": ") && !slices.Contains(but, d.Name) {
-			t.Errorf("%s: %s is %q, and %q in Redis", d.Location(), d.Name, ours[d.Name], theirs[d.Name])
+		if troupeConfig[d.Name] != redisConfig[d.Name] && !strings.Contains(output, d.Location()+": ") && !slices.Contains(except, d.Name) {
+			t.Errorf("%s: %s is %q, and %q in Redis", d.Location(), d.Name, troupeConfig[d.Name], redisConfig[d.Name])
 		}
 	}
 }
 
 // TestDebiansConfig: the file starts a node in the background, unchanged. Flags keep it out of the machine's folders and ports.
-func TestDebiansConfig(t *testing.T) {
+func TestDebianConfig(t *testing.T) {
 	t.Parallel()
 	path := cmp.Or(os.Getenv("TROUPE_DEBIAN_CONF"), "/etc/redis/redis.conf")
-	if textOfFile(path) == "" && os.Getenv("TROUPE_DEBIAN_CONF") == "" {
+	if readFileOrEmpty(path) == "" && os.Getenv("TROUPE_DEBIAN_CONF") == "" {
 		t.Skip("TROUPE_DEBIAN_CONF names no copy of Debian's redis.conf")
 	}
 	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
 	args := []string{path, "--port", port, "--dir", dir, "--logfile", "node.log", "--pidfile", "pid", "--cluster", "debian" + port}
 	log, pidfile := filepath.Join(dir, "node.log"), filepath.Join(dir, "pid")
-	if p := launch(t, asFileSays, args...); p.exitCode(t) != 0 {
+	if p := launch(t, useFileSavePoints, args...); p.exitCode(t) != 0 {
 		t.Fatal(p.stdout.String(), p.stderr.String())
 	}
-	eventually(t, "the start", func() bool { return strings.Contains(textOfFile(log), "Stop:") })
-	pid, err := strconv.Atoi(strings.TrimSpace(textOfFile(pidfile)))
+	eventually(t, "the start", func() bool { return strings.Contains(readFileOrEmpty(log), "Stop:") })
+	pid, err := strconv.Atoi(strings.TrimSpace(readFileOrEmpty(pidfile)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	daemon, _ := os.FindProcess(pid) // it never fails here
 	defer func() { _ = daemon.Kill() }()
-	if p := launch(t, asFileSays, append(args, "--daemonize", "no")...); p.exitCode(t) != 1 || textOfFile(pidfile) != fmt.Sprintln(pid) {
+	if p := launch(t, useFileSavePoints, append(args, "--daemonize", "no")...); p.exitCode(t) != 1 || readFileOrEmpty(pidfile) != fmt.Sprintln(pid) {
 		t.Errorf("a second start says %s", p.stderr.String())
 	}
 	// redis-server opens the file's own log before it reads its flags, so it gets a copy without the machine's paths.
-	local := strings.NewReplacer("\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ", "\n#").Replace(textOfFile(path))
-	redis, c := target.StartRedis(t, putFile(t, t.TempDir(), "redis.conf", local)), dial(t, "127.0.0.1:"+port)
-	inForceOrNamed(t, path, textOfFile(log), settingsOf(t, c), settingsOf(t, dial(t, redis.Addr)), "port", "dir", "logfile", "pidfile", "daemonize")
+	local := strings.NewReplacer("\ndir ", "\n#", "\nlogfile ", "\n#", "\npidfile ", "\n#", "\ndaemonize ", "\n#").Replace(readFileOrEmpty(path))
+	redis, c := target.StartRedis(t, writeFile(t, t.TempDir(), "redis.conf", local)), dial(t, "127.0.0.1:"+port)
+	expectAppliedOrReported(t, path, readFileOrEmpty(log), configOf(t, c), configOf(t, dial(t, redis.Addr)), "port", "dir", "logfile", "pidfile", "daemonize")
 
 	if err := cmp.Or(os.Remove(log), daemon.Signal(syscall.SIGHUP)); err != nil { // as logrotate may do
 		t.Fatal(err)
@@ -96,8 +96,8 @@ func TestDebiansConfig(t *testing.T) {
 	if err := daemon.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the end", func() bool { return textOfFile(pidfile) == "" })
-	if text := textOfFile(log); !strings.Contains(text, "rotated") || !strings.Contains(text, "Saved 1 key") {
+	eventually(t, "the end", func() bool { return readFileOrEmpty(pidfile) == "" })
+	if text := readFileOrEmpty(log); !strings.Contains(text, "rotated") || !strings.Contains(text, "Saved 1 key") {
 		t.Errorf("its log:\n%s", text)
 	}
 }
@@ -107,12 +107,12 @@ func TestDebiansConfig(t *testing.T) {
 func TestEveryDirective(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	putFile(t, dir, "1.more", "  client-output-buffer-limit pubsub 1mb 1k 5\nshutdown-on-sigint force nosave\n")
-	putFile(t, dir, "2.more", "dbfilename 'it\\'s.rdb'\nnotify-keyspace-events \"\\x45g$\"\nlatency-tracking-info-percentiles 1 2.50\n")
-	path := putFile(t, dir, "redis.conf", "# kept\nSAVE 900 1\r\nsave 30 \"7\"\nbind 127.0.0.1\nio-threads 2\nmaxmemory 1GB\ninclude "+dir+"/*.more\n")
+	writeFile(t, dir, "1.more", "  client-output-buffer-limit pubsub 1mb 1k 5\nshutdown-on-sigint force nosave\n")
+	writeFile(t, dir, "2.more", "dbfilename 'it\\'s.rdb'\nnotify-keyspace-events \"\\x45g$\"\nlatency-tracking-info-percentiles 1 2.50\n")
+	path := writeFile(t, dir, "redis.conf", "# kept\nSAVE 900 1\r\nsave 30 \"7\"\nbind 127.0.0.1\nio-threads 2\nmaxmemory 1GB\ninclude "+dir+"/*.more\n")
 	first := target.StartRedis(t, path)
 	c := dial(t, first.Addr)
-	for name, value := range settingsOf(t, c) {
+	for name, value := range configOf(t, c) {
 		other := map[string]string{"yes": "no", "no": "yes"}[value]
 		if n, err := strconv.Atoi(value); err == nil {
 			other = strconv.Itoa(cmp.Or(n, 10001) - 1)
@@ -124,39 +124,39 @@ func TestEveryDirective(t *testing.T) {
 	do(t, c, "CONFIG", "REWRITE")
 	first.Kill()
 
-	p := launch(t, asFileSays, path, "--port", "0")
+	p := launch(t, useFileSavePoints, path, "--port", "0")
 	c = dial(t, p.addr(t))
-	ours, theirs := settingsOf(t, c), settingsOf(t, dial(t, target.StartRedis(t, path).Addr))
-	inForceOrNamed(t, path, p.stdout.String(), ours, theirs, "port")
-	for name := range theirs {
-		if _, ok := ours[name]; !ok {
+	troupeConfig, redisConfig := configOf(t, c), configOf(t, dial(t, target.StartRedis(t, path).Addr))
+	expectAppliedOrReported(t, path, p.stdout.String(), troupeConfig, redisConfig, "port")
+	for name := range redisConfig {
+		if _, ok := troupeConfig[name]; !ok {
 			t.Errorf("CONFIG GET does not have %s", name)
 		}
 	}
 
 	do(t, c, "ACL", "SETUSER", "app", "on", ">pw", "~a'b", "+get", "(~c +set)")
 	do(t, c, "CONFIG", "SET", "save", "5000 6", "lua-time-limit", "77", "client-output-buffer-limit", "normal 1gb 0 0", "notify-keyspace-events", "")
-	if got := do(t, c, "CONFIG", "REWRITE"); got != "+OK" || !strings.HasPrefix(textOfFile(path), "# kept\n") {
-		t.Fatalf("%s\n%s", got, textOfFile(path))
+	if got := do(t, c, "CONFIG", "REWRITE"); got != "+OK" || !strings.HasPrefix(readFileOrEmpty(path), "# kept\n") {
+		t.Fatalf("%s\n%s", got, readFileOrEmpty(path))
 	}
-	ours, user := settingsOf(t, c), do(t, c, "ACL", "GETUSER", "app")
+	troupeConfig, user := configOf(t, c), do(t, c, "ACL", "GETUSER", "app")
 	if err := p.cmd.Process.Kill(); err != nil { // The next node needs its directory.
 		t.Fatal(err)
 	}
 	<-p.done
-	next := launch(t, asFileSays, path, "--port", "0")
+	next := launch(t, useFileSavePoints, path, "--port", "0")
 	for _, addr := range []string{next.addr(t), target.StartRedis(t, path).Addr} {
 		other := dial(t, addr)
-		inForceOrNamed(t, path, next.stdout.String(), ours, settingsOf(t, other), "port")
+		expectAppliedOrReported(t, path, next.stdout.String(), troupeConfig, configOf(t, other), "port")
 		if got := do(t, other, "ACL", "GETUSER", "app"); got != user {
 			t.Errorf("users %s, want %s", got, user)
 		}
 	}
 }
 
-func TestConfigThatStopsTheStart(t *testing.T) {
+func TestInvalidConfigPreventsStartup(t *testing.T) {
 	t.Parallel()
-	for line, says := range map[string]string{
+	for line, wantText := range map[string]string{
 		"loadmodule x.so":            "cannot run Redis modules",
 		`rename-command FLUSHALL ""`: "-flushall",
 		"requirepas secret":          "the closest one is requirepass",
@@ -166,7 +166,7 @@ func TestConfigThatStopsTheStart(t *testing.T) {
 		"requirepass-file /dev/null": "is empty",
 		"logfile /dev/null/log":      "not a directory",
 	} {
-		expectRefusal(t, nil, []string{putFile(t, t.TempDir(), "a.conf", "port 0\n"+line)}, "a.conf:2", says)
+		expectStartupError(t, nil, []string{writeFile(t, t.TempDir(), "a.conf", "port 0\n"+line)}, "a.conf:2", wantText)
 	}
 }
 
@@ -174,28 +174,28 @@ func TestConfigThatStopsTheStart(t *testing.T) {
 func TestServiceSettings(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), strconv.Itoa(freePorts(t, 1)[0])
-	path := putFile(t, dir, "a.conf", fmt.Sprintf("dir %s\nport %s\nlog-format json\nhz 50\nshutdown-on-sigint save\n"+
-		"timeout 100\nslowlog-max-len 100\nlua-time-limit 100\nrequirepass-file %s\n", dir, port, putFile(t, dir, "secret", "s3cret\n")))
+	path := writeFile(t, dir, "a.conf", fmt.Sprintf("dir %s\nport %s\nlog-format json\nhz 50\nshutdown-on-sigint save\n"+
+		"timeout 100\nslowlog-max-len 100\nlua-time-limit 100\nrequirepass-file %s\n", dir, port, writeFile(t, dir, "secret", "s3cret\n")))
 	p := launch(t, []string{"TROUPE_SLOWLOG_MAX_LEN=200", "TROUPE_BUSY_REPLY_THRESHOLD=200"}, "node", path, "--lua-time-limit", "300")
 	eventually(t, "the start", func() bool { return strings.Contains(p.stderr.String(), "Stop:") })
 	c := dial(t, "127.0.0.1:"+port)
 	do(t, c, "AUTH", "s3cret")
-	if s := settingsOf(t, c); s["timeout"]+s["slowlog-max-len"]+s["lua-time-limit"]+s["hz"]+s["requirepass"] != "10020030010s3cret" {
+	if s := configOf(t, c); s["timeout"]+s["slowlog-max-len"]+s["lua-time-limit"]+s["hz"]+s["requirepass"] != "10020030010s3cret" {
 		t.Errorf("its settings: %v", s)
 	}
 	do(t, c, "CONFIG", "SET", "requirepass", "s3cret2")
 	do(t, c, "CONFIG", "REWRITE")
-	signal(t, p, syscall.SIGINT)
-	if p.exitCode(t) != 0 || textOfFile(filepath.Join(dir, "dump.rdb")) == "" {
+	sendSignal(t, p, syscall.SIGINT)
+	if p.exitCode(t) != 0 || readFileOrEmpty(filepath.Join(dir, "dump.rdb")) == "" {
 		t.Error("it has not saved")
 	}
-	said := p.stdout.String() + p.stderr.String()
-	for line := range strings.Lines(said) {
+	output := p.stdout.String() + p.stderr.String()
+	for line := range strings.Lines(output) {
 		if !json.Valid([]byte(line)) {
 			t.Errorf("no JSON: %s", line)
 		}
 	}
-	if all := said + textOfFile(path); strings.Contains(all, "s3cret") || !strings.Contains(said, "a.conf:4: hz has no effect") {
+	if all := output + readFileOrEmpty(path); strings.Contains(all, "s3cret") || !strings.Contains(output, "a.conf:4: hz has no effect") {
 		t.Errorf("its log and its file:\n%s", all)
 	}
 }

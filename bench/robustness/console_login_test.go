@@ -14,19 +14,19 @@ func TestConsoleLogin(t *testing.T) {
 	c.pass = "s3cret"
 	c.start(c.nodes...)
 	n := c.nodes[0]
-	n.order("MSET", "app1:mine", "1", "app2:theirs", "2")
-	n.order("ACL", "SETUSER", "one", "on", ">p", "~app1:*", "+@read", "+info")
-	p := browse(t, n.page()+"/#keys")
-	p.shows("#login", "Log in as a user")
+	n.mustDo("MSET", "app1:mine", "1", "app2:theirs", "2")
+	n.mustDo("ACL", "SETUSER", "one", "on", ">p", "~app1:*", "+@read", "+info")
+	p := openTab(t, n.consoleURL()+"/#keys")
+	p.awaitText("#login", "Log in as a user")
 	p.do(chromedp.Focus("[name=user]"), chromedp.KeyEvent("one"), chromedp.Focus("[name=password]"), chromedp.KeyEvent("p\r"))
-	p.shows(".keys", "app1:mine")
+	p.awaitText(".keys", "app1:mine")
 	if text := p.eval("document.body.innerText"); strings.Contains(text, "theirs") {
 		t.Errorf("the page shows another user's key:\n%s", text)
 	}
 	for _, screen := range []string{"clients", "log", "settings"} {
 		p.open(screen)
-		p.shows("body", "Your user may not see the "+screen)
+		p.awaitText("body", "Your user may not see the "+screen)
 	}
-	n.order("ACL", "DELUSER", "one")
-	p.shows("#login", "Log in as a user")
+	n.mustDo("ACL", "DELUSER", "one")
+	p.awaitText("#login", "Log in as a user")
 }

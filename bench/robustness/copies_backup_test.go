@@ -15,18 +15,18 @@ import (
 )
 
 // tool returns a command of the command line that asks this node.
-func (n *node) tool(args ...string) *exec.Cmd {
+func (n *node) cliCommand(args ...string) *exec.Cmd {
 	return exec.Command(n.cmd.Path, append(args, "--port", strconv.Itoa(n.port))...)
 }
 
 // TestBackup: backups under writes are of one moment. A redis-server reads them, and so does an empty cluster of another size.
 func TestBackup(t *testing.T) {
 	t.Parallel()
-	c, h, dir := copied(t, 3), &chain{t: t}, t.TempDir()
-	end := h.run(c.nodes...)
-	defer end()
-	h.advance(c)
-	before, p := h.done.Load(), begin(t, c.nodes[1].tool("backup", dir, "--every", "100ms", "--keep", "2"))
+	c, h, dir := startReplicated(t, 3), &causalChain{t: t}, t.TempDir()
+	stop := h.start(c.nodes...)
+	defer stop()
+	h.awaitProgress(c)
+	before, p := h.acked.Load(), startProcess(t, c.nodes[1].cliCommand("backup", dir, "--every", "100ms", "--keep", "2"))
 	c.await("four backups", func() string {
 		if strings.Count(p.stdout.String(), "Saved 60 keys") < 4 {
 			return "so far: " + p.stdout.String() + p.stderr.String()
@@ -35,14 +35,14 @@ func TestBackup(t *testing.T) {
 	})
 	_ = p.cmd.Process.Signal(os.Interrupt)
 	<-p.done
-	end()
+	stop()
 	all, err := backup.List(dir)
 	if files, _ := filepath.Glob(filepath.Join(dir, "*.rdb")); err != nil || len(all) != 2 || len(files) != 2 {
 		t.Fatal(all, files, err)
 	}
 	restore := func(to *node, path, want string) {
 		t.Helper()
-		if out, err := to.tool("restore", path).CombinedOutput(); !strings.Contains(string(out), want) || (err == nil) != (want[0] == 'I') {
+		if out, err := to.cliCommand("restore", path).CombinedOutput(); !strings.Contains(string(out), want) || (err == nil) != (want[0] == 'I') {
 			t.Fatalf("%s, %v", out, err)
 		}
 	}
@@ -54,10 +54,10 @@ func TestBackup(t *testing.T) {
 	restore(empty, t.TempDir(), "is nothing that")
 	restore(empty, older, "is damaged")
 	restore(empty, dir, "Imported 60 keys")
-	at := h.moment(empty.client(1))
+	at := h.checkConsistent(empty.client(1))
 	peer := redis.NewClient(&redis.Options{Addr: target.StartRedis(t, "--dir", dir, "--dbfilename", all[1].File).Addr})
 	defer peer.Close()
-	if theirs := h.moment(peer); at < before || theirs != at {
-		t.Errorf("step %d was acknowledged before; the backup has %d, for a redis-server %d", before, at, theirs)
+	if redisStep := h.checkConsistent(peer); at < before || redisStep != at {
+		t.Errorf("step %d was acknowledged before; the backup has %d, for a redis-server %d", before, at, redisStep)
 	}
 }

@@ -11,31 +11,31 @@ import (
 	"time"
 )
 
-var ends = flag.Int("ends", 1, "how many rounds of stops, kills and starts TestEndsInAnyOrder makes")
+var restartRounds = flag.Int("ends", 1, "how many rounds of stops, kills and starts TestEndsInAnyOrder makes")
 
 // TestEndsInAnyOrder: nodes with disks are told to end, killed and started under load, at any moment: also in the middle of each other's
 // rests, takeovers and fills. No disk is lost, so nothing may be once all are back.
-func TestEndsInAnyOrder(t *testing.T) {
+func TestRandomRestarts(t *testing.T) {
 	t.Parallel()
 	const keys = 20_000
-	c := keptTwice(t, 2+rand.IntN(3), keys)
-	l := newAccount(t, c)
+	c := startPersistentReplicated(t, 2+rand.IntN(3), keys)
+	l := newDurabilityWorkload(t, c)
 	defer l.report()
-	var story strings.Builder // of the last round
+	var events strings.Builder // of the last round
 	defer func() {
 		if t.Failed() {
-			t.Log(story.String())
+			t.Log(events.String())
 		}
 	}()
-	for round := 0; round < *ends && !t.Failed(); round++ {
-		story.Reset()
+	for round := 0; round < *restartRounds && !t.Failed(); round++ {
+		events.Reset()
 		func() {
-			l.begin()
-			defer l.end()
-			c.upset(&story)
+			l.start()
+			defer l.stop()
+			c.restartRandomly(&events)
 		}()
-		c.settle(c.nodes...)
-		c.inSync(c.nodes...)
+		c.awaitBalanced(c.nodes...)
+		c.awaitInSync(c.nodes...)
 		l.check()
 		if got, err := c.nodes[0].client(1).Keys(t.Context(), "fill:*").Result(); len(got) != keys {
 			t.Errorf("%d keys of %d are left (%v)", len(got), keys, err)
@@ -44,38 +44,38 @@ func TestEndsInAnyOrder(t *testing.T) {
 }
 
 // upset ends and starts nodes by chance, and at last starts all.
-func (c *cluster) upset(story io.Writer) {
-	const deeds = 10
-	told := map[*node]bool{}
-	note := func(n *node, what string) { fmt.Fprintln(story, time.Now().Format(time.StampMilli), n.name, what) }
+func (c *cluster) restartRandomly(events io.Writer) {
+	const actions = 10
+	terminating := map[*node]bool{}
+	logEvent := func(n *node, what string) { fmt.Fprintln(events, time.Now().Format(time.StampMilli), n.name, what) }
 	restart := func(n *node) {
-		note(n, "is started; its last process wrote:\n"+n.stdout.String()+n.stderr.String())
+		logEvent(n, "is started; its last process wrote:\n"+n.stdout.String()+n.stderr.String())
 		if out := n.stderr.String(); strings.Contains(out, "panic") || strings.Contains(out, "fatal error") {
 			c.t.Errorf("%s wrote what it must not", n.name)
 		}
-		delete(told, n)
+		delete(terminating, n)
 		n.start()
 	}
-	for range deeds {
+	for range actions {
 		time.Sleep(rand.N([]time.Duration{50 * time.Millisecond, time.Second, 3 * time.Second}[rand.IntN(3)]))
 		switch n := c.nodes[rand.IntN(len(c.nodes))]; {
-		case n.ended():
+		case n.exited():
 			restart(n)
-		case !told[n] && rand.IntN(3) > 0:
-			note(n, "is told to end")
-			told[n] = true
+		case !terminating[n] && rand.IntN(3) > 0:
+			logEvent(n, "is told to end")
+			terminating[n] = true
 			_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may just have ended
 		default:
-			note(n, "is killed")
+			logEvent(n, "is killed")
 			n.kill()
 		}
 	}
 	for _, n := range c.nodes {
-		if told[n] { // it may be waiting for others
-			note(n, "is killed, unless it has ended")
+		if terminating[n] { // it may be waiting for others
+			logEvent(n, "is killed, unless it has ended")
 			n.kill()
 		}
-		if n.ended() {
+		if n.exited() {
 			restart(n)
 		}
 	}

@@ -16,25 +16,25 @@ import (
 var pauses = flag.Int("pauses", 2, "how often TestPausesAroundTheLease stops a node")
 
 // registers are counters that clients increment and read. None ever goes back, and no two increments get the same value.
-type registers struct {
+type counterChecker struct {
 	t    *testing.T
 	keys []string
 
-	mu    sync.Mutex
-	floor map[string]int64 // the highest value that any client has been told
-	given map[counted]bool // by increments
+	mu       sync.Mutex
+	highest  map[string]int64      // the highest value that any client has been told
+	returned map[counterValue]bool // by increments
 }
 
-type counted struct {
+type counterValue struct {
 	key   string
 	value int64
 }
 
 // use sends pipelines to a node until ctx ends, and connects again when it must.
-func (r *registers) use(ctx context.Context, addr string) {
+func (r *counterChecker) runClient(ctx context.Context, addr string) {
 	for ctx.Err() == nil {
-		if c, err := client.Dial(addr, patience); err == nil {
-			for ctx.Err() == nil && r.round(c) {
+		if c, err := client.Dial(addr, clusterTimeout); err == nil {
+			for ctx.Err() == nil && r.sendPipeline(c) {
 			}
 			c.Close()
 		}
@@ -43,23 +43,23 @@ func (r *registers) use(ctx context.Context, addr string) {
 }
 
 // round sends one pipeline, of commands on one key and of a transaction, and tells whether the connection has lasted.
-func (r *registers) round(c *client.Conn) bool {
+func (r *counterChecker) sendPipeline(c *client.Conn) bool {
 	a, b := r.keys[rand.IntN(len(r.keys))], r.keys[rand.IntN(len(r.keys))]
 	r.mu.Lock()
-	floorA, floorB := r.floor[a], r.floor[b]
+	floorA, floorB := r.highest[a], r.highest[b]
 	r.mu.Unlock()
 	var replies [8]client.Value
 	err := c.SendRaw([]byte("GET " + a + "\r\nINCR " + a + "\r\nMGET " + a + " " + b + "\r\nMULTI\r\nINCR " + a + "\r\nINCR " + b + "\r\nEXEC\r\nGET " + b + "\r\n"))
 	for i := 0; i < len(replies) && err == nil; i++ {
-		replies[i], err = c.Read(patience)
+		replies[i], err = c.Read(clusterTimeout)
 	}
-	r.saw(a, floorA, replies[0])
-	r.saw(a, floorA, replies[1])
-	r.saw(b, floorB, replies[7])
+	r.observe(a, floorA, replies[0])
+	r.observe(a, floorA, replies[1])
+	r.observe(b, floorB, replies[7])
 	for _, both := range [][]client.Value{replies[2].Elems, replies[6].Elems} {
 		if len(both) == 2 {
-			r.saw(a, floorA, both[0])
-			r.saw(b, floorB, both[1])
+			r.observe(a, floorA, both[0])
+			r.observe(b, floorB, both[1])
 		}
 	}
 	time.Sleep(rand.N(5 * time.Millisecond))
@@ -67,7 +67,7 @@ func (r *registers) round(c *client.Conn) bool {
 }
 
 // saw takes a reply to a command that was sent when the register was known to have reached floor. Errors say nothing.
-func (r *registers) saw(key string, floor int64, v client.Value) {
+func (r *counterChecker) observe(key string, floor int64, v client.Value) {
 	n, err := strconv.ParseInt(string(v.Text), 10, 64)
 	if err != nil {
 		return
@@ -77,20 +77,20 @@ func (r *registers) saw(key string, floor int64, v client.Value) {
 	if n < floor {
 		r.t.Errorf("%s is %d after it was %d", key, n, floor)
 	}
-	if r.floor[key] = max(r.floor[key], n); v.Kind == client.Int {
-		if r.given[counted{key, n}] {
+	if r.highest[key] = max(r.highest[key], n); v.Kind == client.Int {
+		if r.returned[counterValue{key, n}] {
 			r.t.Errorf("two increments have made %s %d", key, n)
 		}
-		r.given[counted{key, n}] = true
+		r.returned[counterValue{key, n}] = true
 	}
 }
 
 // TestPausesAroundTheLease: a node stands still, mostly for about as long as it takes to take it over, while clients of its own and of the
 // others count. It answers nothing from before, and acknowledges nothing that is lost.
-func TestPausesAroundTheLease(t *testing.T) {
+func TestPausesNearLeaseExpiry(t *testing.T) {
 	t.Parallel()
-	c := copied(t, 3)
-	r := &registers{t: t, floor: map[string]int64{}, given: map[counted]bool{}}
+	c := startReplicated(t, 3)
+	r := &counterChecker{t: t, highest: map[string]int64{}, returned: map[counterValue]bool{}}
 	for _, n := range c.nodes {
 		r.keys = append(r.keys, c.keyOf(n, "one"), c.keyOf(n, "other"))
 	}
@@ -100,7 +100,7 @@ func TestPausesAroundTheLease(t *testing.T) {
 	defer stop()
 	for i := range 3 * len(c.nodes) {
 		addr := c.nodes[i%len(c.nodes)].addr()
-		clients.Go(func() { r.use(ctx, addr) })
+		clients.Go(func() { r.runClient(ctx, addr) })
 	}
 	for i := range *pauses {
 		pause := [...]time.Duration{2000*time.Millisecond + rand.N(600*time.Millisecond), 2600*time.Millisecond + rand.N(2*time.Second),
@@ -111,12 +111,12 @@ func TestPausesAroundTheLease(t *testing.T) {
 		time.Sleep(pause)
 		victim.signal(syscall.SIGCONT)
 		time.Sleep(warmUp)
-		c.settle(c.nodes...)
-		c.inSync(c.nodes...)
+		c.awaitBalanced(c.nodes...)
+		c.awaitInSync(c.nodes...)
 	}
 	stop()
 	clients.Wait()
-	if t.Logf("%d increments", len(r.given)); len(r.given) == 0 {
+	if t.Logf("%d increments", len(r.returned)); len(r.returned) == 0 {
 		t.Error("nothing was counted")
 	}
 }

@@ -25,9 +25,9 @@ var blackouts = flag.Int("blackouts", 1, "how often the cluster of TestPowerLoss
 
 // chain is writes each of which follows the reply to the one before, through all nodes: step i sets the keys of link i modulo
 // chainLinks to i, by one MSET. At any one moment the links have successive numbers.
-type chain struct {
-	t    *testing.T
-	done atomic.Int64 // the last step that was acknowledged
+type causalChain struct {
+	t     *testing.T
+	acked atomic.Int64 // the last step that was acknowledged
 }
 
 const chainLinks = 24
@@ -41,7 +41,7 @@ func chainKeys(link int64) (keys []string) {
 }
 
 // run writes until end.
-func (h *chain) run(nodes ...*node) (end func()) {
+func (h *causalChain) start(nodes ...*node) (stop func()) {
 	ctx, cancel := context.WithCancel(h.t.Context())
 	var writer sync.WaitGroup
 	var clients []*redis.Client
@@ -50,13 +50,13 @@ func (h *chain) run(nodes ...*node) (end func()) {
 	}
 	writer.Go(func() {
 		for ctx.Err() == nil {
-			i := h.done.Load() + 1
+			i := h.acked.Load() + 1
 			var pairs []any
 			for _, key := range chainKeys(i % chainLinks) {
 				pairs = append(pairs, key, i)
 			}
 			if clients[rand.IntN(len(clients))].MSet(ctx, pairs...).Err() == nil {
-				h.done.Store(i)
+				h.acked.Store(i)
 			}
 		}
 	})
@@ -67,10 +67,10 @@ func (h *chain) run(nodes ...*node) (end func()) {
 }
 
 // advance waits until each link was written twice more.
-func (h *chain) advance(c *cluster) {
-	goal := h.done.Load() + 2*chainLinks
+func (h *causalChain) awaitProgress(c *cluster) {
+	goal := h.acked.Load() + 2*chainLinks
 	c.await("writes", func() string {
-		if h.done.Load() < goal {
+		if h.acked.Load() < goal {
 			return "too few"
 		}
 		return ""
@@ -78,7 +78,7 @@ func (h *chain) advance(c *cluster) {
 }
 
 // moment returns the step after which a server has the keys, and fails the test if they are not of one moment.
-func (h *chain) moment(from *redis.Client) int64 {
+func (h *causalChain) checkConsistent(from *redis.Client) int64 {
 	h.t.Helper()
 	var steps []int64
 	for link := range int64(chainLinks) {
@@ -96,17 +96,17 @@ func (h *chain) moment(from *redis.Client) int64 {
 }
 
 // boot makes the node's next process take its machine for started anew.
-func (n *node) boot() {
+func (n *node) simulateReboot() {
 	name := fmt.Sprint("TROUPE_TEST_BOOT=", rand.Uint64())
 	n.wrap = func(cmd *exec.Cmd) { cmd.Env = append(cmd.Env, name) }
 }
 
-var madeDurable = regexp.MustCompile(`the log is made durable.*position\D+(\d+)`)
+var durablePositionPattern = regexp.MustCompile(`the log is made durable.*position\D+(\d+)`)
 
 // forgetUnsynced cuts the log of a node that was killed, anywhere after what the node has promised to be durable.
-func (n *node) forgetUnsynced() {
+func (n *node) truncateUnsyncedLog() {
 	t, durable := n.c.t, uint64(0)
-	for _, m := range madeDurable.FindAllStringSubmatch(n.stderr.String(), -1) {
+	for _, m := range durablePositionPattern.FindAllStringSubmatch(n.stderr.String(), -1) {
 		position, _ := strconv.ParseUint(m[1], 10, 64)
 		durable = max(durable, position)
 	}
@@ -126,7 +126,7 @@ func (n *node) forgetUnsynced() {
 }
 
 // marked waits until there is a moment to which the cluster can go back.
-func (c *cluster) marked() {
+func (c *cluster) awaitRecoveryPoint() {
 	c.await("a mark", func() string {
 		if infoField(c.t, c.nodes[0].addr(), "troupe_has_recovery_point") != "1" {
 			return "none"
@@ -136,22 +136,22 @@ func (c *cluster) marked() {
 }
 
 // blackout takes the power from all nodes under writes, and returns a step that WAITAOF has said to be durable.
-func (h *chain) blackout(c *cluster) (durable int64) {
-	defer h.run(c.nodes...)()
-	h.advance(c)
-	durable = h.done.Load()
+func (h *causalChain) cutPower(c *cluster) (durable int64) {
+	defer h.start(c.nodes...)()
+	h.awaitProgress(c)
+	durable = h.acked.Load()
 	if got, err := c.nodes[0].client(1).Do(h.t.Context(), "WAITAOF", 1, 1, 0).Int64Slice(); err != nil || !slices.Equal(got, []int64{1, 1}) {
 		h.t.Fatal("WAITAOF: ", got, err)
 	}
-	c.marked()
-	h.advance(c)
+	c.awaitRecoveryPoint()
+	h.awaitProgress(c)
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGSTOP)
 	}
 	for _, n := range c.nodes {
 		n.kill()
-		n.forgetUnsynced()
-		n.boot()
+		n.truncateUnsyncedLog()
+		n.simulateReboot()
 	}
 	return durable
 }
@@ -164,38 +164,38 @@ func TestPowerLoss(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			t.Parallel()
 			const keys = 1000
-			c, h := keptTwice(t, nodes, keys, "--log-level", "debug"), &chain{t: t}
+			c, h := startPersistentReplicated(t, nodes, keys, "--log-level", "debug"), &causalChain{t: t}
 			c.losesData = true
 			if *blackouts > 1 { // with checkpoints, and copies that are written anew
-				c.nodes[0].order("CONFIG", "SET", "auto-aof-rewrite-min-size", "10000")
+				c.nodes[0].mustDo("CONFIG", "SET", "auto-aof-rewrite-min-size", "10000")
 			}
 			check := func(durable int64) {
-				c.settle(c.nodes...)
-				at := h.moment(c.nodes[0].client(1))
-				if t.Logf("the cluster is back at step %d of %d", at, h.done.Swap(at)); at < durable {
+				c.awaitBalanced(c.nodes...)
+				at := h.checkConsistent(c.nodes[0].client(1))
+				if t.Logf("the cluster is back at step %d of %d", at, h.acked.Swap(at)); at < durable {
 					t.Fatalf("step %d was durable", durable)
 				}
-				if got := c.nodes[0].order("DBSIZE"); got != fmt.Sprint(keys+chainLinks/2*5) {
+				if got := c.nodes[0].mustDo("DBSIZE"); got != fmt.Sprint(keys+chainLinks/2*5) {
 					t.Fatalf("%s keys are left", got)
 				}
 			}
 			for range *blackouts * (nodes - 2) {
-				durable := h.blackout(c)
+				durable := h.cutPower(c)
 				rand.Shuffle(nodes, reflect.Swapper(c.nodes))
 				c.start(c.nodes[:2]...)
 				c.start(c.nodes[2])
 				check(durable)
-				c.inSync(c.nodes...)
+				c.awaitInSync(c.nodes...)
 			}
-			durable := h.blackout(c)
-			c.goOnWithout(rand.IntN(nodes))
+			durable := h.cutPower(c)
+			c.restartWithout(rand.IntN(nodes))
 			check(durable)
 		})
 	}
 }
 
 // goOnWithout starts all nodes but one, and does what an operator does who has lost that.
-func (c *cluster) goOnWithout(i int) {
+func (c *cluster) restartWithout(i int) {
 	lost := c.nodes[i]
 	c.nodes = slices.Delete(c.nodes, i, i+1)
 	for _, n := range c.nodes {
@@ -211,8 +211,8 @@ func (c *cluster) goOnWithout(i int) {
 		if err == nil && memberOf(st, lost.name) == nil {
 			return ""
 		}
-		_, _ = c.nodes[0].ask("TROUPE", "REMOVE", lost.name, "YES") // one of the two is refused
-		_, _ = c.nodes[0].ask("TROUPE", "RECOVER", "YES")
+		_, _ = c.nodes[0].do("TROUPE", "REMOVE", lost.name, "YES") // one of the two is refused
+		_, _ = c.nodes[0].do("TROUPE", "RECOVER", "YES")
 		return fmt.Sprint(st, err)
 	})
 	c.nodes[0].awaitStart()
@@ -220,26 +220,26 @@ func (c *cluster) goOnWithout(i int) {
 
 // TestPowerLossOfOne: of two nodes the one with the vote loses its power, so the other cannot go on. When the first is back its copy
 // takes over, and nothing is lost.
-func TestPowerLossOfOne(t *testing.T) {
+func TestPowerLossOfOnlyVoter(t *testing.T) {
 	t.Parallel()
-	c, h := keptTwice(t, 2, 0, "--log-level", "debug"), &chain{t: t}
-	victim, others := c.leads()
-	end := h.run(c.nodes...)
-	c.marked()
-	h.advance(c)
-	end()
+	c, h := startPersistentReplicated(t, 2, 0, "--log-level", "debug"), &causalChain{t: t}
+	victim, others := c.awaitLeader()
+	stop := h.start(c.nodes...)
+	c.awaitRecoveryPoint()
+	h.awaitProgress(c)
+	stop()
 	victim.kill()
-	victim.forgetUnsynced()
+	victim.truncateUnsyncedLog()
 	c.await("the end of the other's lease", func() string {
-		if others[0].view().Quorum {
+		if others[0].mustStatus().Quorum {
 			return "it serves"
 		}
 		return ""
 	})
-	victim.boot()
+	victim.simulateReboot()
 	c.start(victim)
-	c.served()
-	if at := h.moment(victim.client(1)); at < h.done.Load() {
-		t.Errorf("the cluster is back at step %d of %d", at, h.done.Load())
+	c.awaitAllShardsUp()
+	if at := h.checkConsistent(victim.client(1)); at < h.acked.Load() {
+		t.Errorf("the cluster is back at step %d of %d", at, h.acked.Load())
 	}
 }

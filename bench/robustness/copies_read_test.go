@@ -9,11 +9,11 @@ import (
 )
 
 // TestReadsOfCopies: after READONLY a node answers from its copy what the owner would, and after READWRITE it does not.
-func TestReadsOfCopies(t *testing.T) {
+func TestReplicaReads(t *testing.T) {
 	t.Parallel()
-	c := copied(t, 2)
-	owner, key := c.nodes[0].client(1), c.keyOf(c.nodes[0], "k")
-	reader := redis.NewClient(&redis.Options{Addr: c.nodes[1].slotsAddr(), PoolSize: 1, ReadTimeout: hangLimit})
+	c := startReplicated(t, 2)
+	primary, key := c.nodes[0].client(1), c.keyOf(c.nodes[0], "k")
+	reader := redis.NewClient(&redis.Options{Addr: c.nodes[1].clusterModeAddr(), PoolSize: 1, ReadTimeout: replyTimeout})
 	defer reader.Close()
 	do := func(at *redis.Client, command string) string {
 		var args []any
@@ -23,9 +23,9 @@ func TestReadsOfCopies(t *testing.T) {
 		return fmt.Sprint(at.Do(t.Context(), args...).Result())
 	}
 	count := func() string { return infoField(t, c.nodes[1].addr(), "troupe_replica_reads") }
-	for _, one := range []struct {
+	for _, tc := range []struct {
 		mode, write, read string
-		copy              bool
+		fromReplica       bool
 	}{
 		{"READONLY", "DEL @", "GET @", true},
 		{"READONLY", "SET @ v EX 1000", "GET @", true},
@@ -35,12 +35,12 @@ func TestReadsOfCopies(t *testing.T) {
 		{"READONLY", "SETRANGE @ 100000 v", "STRLEN @", false},
 		{"READWRITE", "SET @ v", "GET @", false},
 	} {
-		do(reader, one.mode)
-		do(owner, "DEL @")
-		do(owner, one.write)
-		c.await(fmt.Sprint(one), func() string {
+		do(reader, tc.mode)
+		do(primary, "DEL @")
+		do(primary, tc.write)
+		c.await(fmt.Sprint(tc), func() string {
 			before := count()
-			if got, want := do(reader, one.read), do(owner, one.read); got != want || (count() != before) != one.copy {
+			if got, want := do(reader, tc.read), do(primary, tc.read); got != want || (count() != before) != tc.fromReplica {
 				return fmt.Sprintf("%s for %s, after %s reads of copies", got, want, before)
 			}
 			return ""
@@ -50,7 +50,7 @@ func TestReadsOfCopies(t *testing.T) {
 		"WAITAOF 1 0 0": "appendonly is disabled", "WAITAOF 2 0 0": "between 0 and 1", "WAITAOF 0 -1 0": "must be positive",
 		"WAITAOF 0 0 -1": "timeout is negative", "WAITAOF 0 0 0": "[0 0]", "WAITAOF 0 1 50": "[0 0]",
 	} {
-		if got := do(owner, command); !strings.Contains(got, want) {
+		if got := do(primary, command); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", command, got)
 		}
 	}

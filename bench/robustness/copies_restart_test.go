@@ -19,7 +19,7 @@ var restarts = flag.Int("restarts", 3, "how many nodes TestRollingRestart restar
 
 // anywhere is a client of a cluster, as behind a load balancer: it connects to n, or to another node if that does not
 // answer. It tries again what certainly has not arrived, as go-redis does by default.
-func (n *node) anywhere() *redis.Client {
+func (n *node) balancedClient() *redis.Client {
 	at := 0
 	for i, o := range n.c.nodes {
 		if o == n {
@@ -27,7 +27,7 @@ func (n *node) anywhere() *redis.Client {
 		}
 	}
 	client := redis.NewClient(&redis.Options{
-		Addr: n.addr(), PoolSize: 1, ReadTimeout: hangLimit, DisableIdentity: true,
+		Addr: n.addr(), PoolSize: 1, ReadTimeout: replyTimeout, DisableIdentity: true,
 		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			var errs []error
 			for i := range n.c.nodes {
@@ -46,7 +46,7 @@ func (n *node) anywhere() *redis.Client {
 
 // probe asks nodes for keys on all shards, one after the other, until it is told to end. It fails the test at the first error, and
 // returns the longest wait.
-func (c *cluster) probe(nodes ...*node) (end func() time.Duration) {
+func (c *cluster) startProbe(nodes ...*node) (finish func() time.Duration) {
 	stop, ended, longest := make(chan struct{}), make(chan struct{}), make([]time.Duration, len(nodes))
 	go func() {
 		defer close(ended)
@@ -61,12 +61,12 @@ func (c *cluster) probe(nodes ...*node) (end func() time.Duration) {
 						return
 					case <-time.After(time.Millisecond):
 					}
-					began := time.Now()
+					start := time.Now()
 					if err := client.Incr(context.Background(), fmt.Sprint("probe", at, ".", i%64)).Err(); err != nil {
-						c.t.Errorf("a client of %s, while another node was restarted: %v after %v", n.name, err, time.Since(began))
+						c.t.Errorf("a client of %s, while another node was restarted: %v after %v", n.name, err, time.Since(start))
 						return
 					}
-					longest[at] = max(longest[at], time.Since(began))
+					longest[at] = max(longest[at], time.Since(start))
 				}
 			})
 		}
@@ -79,7 +79,7 @@ func (c *cluster) probe(nodes ...*node) (end func() time.Duration) {
 }
 
 // filled returns how many shards the processes of these nodes have copied to partners.
-func filled(t *testing.T, nodes ...*node) (shards int) {
+func fullSyncCount(t *testing.T, nodes ...*node) (shards int) {
 	for _, n := range nodes {
 		count, _ := strconv.Atoi(infoField(t, n.addr(), "sync_full"))
 		shards += count
@@ -91,25 +91,25 @@ func filled(t *testing.T, nodes ...*node) (shards int) {
 // gets an error, and nothing is lost. No shard is copied.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	c := keptTwice(t, 3, 10000)
-	tr := trafficOf(t, 5, 2, (*node).anywhere, repeated, c.nodes...)
+	c := startPersistentReplicated(t, 3, 10000)
+	tr := startCustomTraffic(t, 5, 2, (*node).balancedClient, retryableSteps, c.nodes...)
 	time.Sleep(warmUp)
-	var copies []int
+	var fullSyncs []int
 	for i := range *restarts {
 		n := c.nodes[i%len(c.nodes)]
-		before := filled(t, c.nodes...) - filled(t, n)
-		began, end := time.Now(), c.probe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
+		before := fullSyncCount(t, c.nodes...) - fullSyncCount(t, n)
+		start, finish := time.Now(), c.startProbe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
 		n.terminate()
-		t.Logf("%s has ended after %v; the longest wait was %v", n.name, time.Since(began), end())
-		end = c.probe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
+		t.Logf("%s has ended after %v; the longest wait was %v", n.name, time.Since(start), finish())
+		finish = c.startProbe(slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })...)
 		n.start()
 		n.awaitStart()
-		c.settle(c.nodes...)
-		c.inSync(c.nodes...)
-		t.Logf("%s is back after %v; the longest wait was %v", n.name, time.Since(began), end())
-		copies = append(copies, filled(t, c.nodes...)-before)
+		c.awaitBalanced(c.nodes...)
+		c.awaitInSync(c.nodes...)
+		t.Logf("%s is back after %v; the longest wait was %v", n.name, time.Since(start), finish())
+		fullSyncs = append(fullSyncs, fullSyncCount(t, c.nodes...)-before)
 	}
-	if t.Logf("shards that were copied: %v", copies); slices.Min(copies) > 0 { // on a busy machine a link may come too late
+	if t.Logf("shards that were copied: %v", fullSyncs); slices.Min(fullSyncs) > 0 { // on a busy machine a link may come too late
 		t.Error("each restart has copied shards")
 	}
 	tr.verify(c.nodes[0])

@@ -10,7 +10,7 @@ import (
 
 // TestDumpIsTakenOver: a node with a --dir begins with the dump.rdb there, and has all of it in its log: after kill -9
 // it needs the file no more.
-func TestDumpIsTakenOver(t *testing.T) {
+func TestDumpIsLoadedIntoLog(t *testing.T) {
 	t.Parallel()
 	const keys = 3000
 	dir := t.TempDir()
@@ -32,14 +32,14 @@ func TestDumpIsTakenOver(t *testing.T) {
 			t.Errorf("%v: it says\n%s", step.flags, out)
 		}
 		if i == 0 {
-			fill(t, n, keys)
-			n.order("FUNCTION", "LOAD", constantLibrary("f", 7))
-			n.order("RPUSH", "list", "a", "b")
+			populate(t, n, keys)
+			n.mustDo("FUNCTION", "LOAD", constantLibrary("f", 7))
+			n.mustDo("RPUSH", "list", "a", "b")
 		}
-		if got := n.order("DBSIZE") + n.order("LLEN", "list"); got != "30012" {
+		if got := n.mustDo("DBSIZE") + n.mustDo("LLEN", "list"); got != "30012" {
 			t.Errorf("%v: %s keys", step.flags, got)
 		}
-		if got := n.order("FCALL", "f", "0"); got != "7" {
+		if got := n.mustDo("FCALL", "f", "0"); got != "7" {
 			t.Errorf("%v: the function answers %s", step.flags, got)
 		}
 		if i > 1 {

@@ -14,7 +14,7 @@ import (
 )
 
 // onSmallDisk makes a node have a disk of its own of so many MB, some of which a file named filler has.
-func onSmallDisk(n *node, size, filler int) {
+func useSmallDisk(n *node, size, filler int) {
 	script := fmt.Sprintf(`mount -t tmpfs -o size=%dm small "$0" && head -c %dM /dev/zero >"$0/filler" && exec "$@"`, size, filler)
 	n.wrap = func(cmd *exec.Cmd) {
 		path, _ := exec.LookPath("unshare")
@@ -25,7 +25,7 @@ func onSmallDisk(n *node, size, filler int) {
 
 // TestSmallDisk: once the disk is full writes are refused and reads go on. When it has room again writes are taken.
 // Nothing that was acknowledged is missing, and the node stays a member of its cluster.
-func TestSmallDisk(t *testing.T) {
+func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	if out, err := exec.Command("unshare", "--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "x", t.TempDir()).CombinedOutput(); err != nil {
 		t.Skipf("this machine lets nobody mount a disk: %v: %s", err, out)
@@ -33,9 +33,9 @@ func TestSmallDisk(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	n.dir = t.TempDir()
-	onSmallDisk(n, 96, 40)
+	useSmallDisk(n, 96, 40)
 	c.start(n)
-	c.settle(n)
+	c.awaitBalanced(n)
 	client, value := n.client(4), strings.Repeat("x", 100<<10)
 	set := 0
 	for ; set < 2000; set++ {
@@ -72,7 +72,7 @@ func TestSmallDisk(t *testing.T) {
 		}
 		return ""
 	})
-	if got := n.order("DBSIZE"); got != fmt.Sprint(set+1) {
+	if got := n.mustDo("DBSIZE"); got != fmt.Sprint(set+1) {
 		t.Errorf("%s keys of %d", got, set+1)
 	}
 }

@@ -19,45 +19,45 @@ func constantLibrary(name string, n int) string {
 
 // TestFunctionsOfACluster: libraries are the whole cluster's. Then functions, scripts with computed keys, transactions and
 // blocking pops have the history of one Redis while a node is killed and another one joins.
-func TestFunctionsOfACluster(t *testing.T) {
+func TestClusterFunctions(t *testing.T) {
 	t.Parallel()
-	c := copied(t, 3)
+	c := startReplicated(t, 3)
 	for i := range 12 {
-		c.nodes[i%3].order("FUNCTION", "LOAD", "REPLACE", constantLibrary("f", i))
-		if got := c.nodes[(i+1)%3].order("FCALL", "f", "0"); got != strconv.Itoa(i) {
+		c.nodes[i%3].mustDo("FUNCTION", "LOAD", "REPLACE", constantLibrary("f", i))
+		if got := c.nodes[(i+1)%3].mustDo("FCALL", "f", "0"); got != strconv.Itoa(i) {
 			t.Errorf("another node runs version %s after %d was loaded", got, i)
 		}
 	}
-	loadAtOnce(t, c)
-	killElsewhere(t, c)
+	checkConcurrentFunctionLoads(t, c)
+	checkRemoteFunctionKill(t, c)
 
-	victim, others := c.leads()
-	q := startInquest(c, random(t), mixed(victim, others[0], others[1]), others...)
+	victim, others := c.awaitLeader()
+	q := startFaultHistory(c, testSeed(t), mixedPlacement(victim, others[0], others[1]), others...)
 	time.Sleep(warmUp)
 	victim.kill()
 	c.awaitServed(others[0], q.keys[0])
-	late := c.add()
+	late := c.addNode()
 	c.start(late)
-	if got := late.order("FUNCTION", "DUMP"); got != others[0].order("FUNCTION", "DUMP") {
+	if got := late.mustDo("FUNCTION", "DUMP"); got != others[0].mustDo("FUNCTION", "DUMP") {
 		t.Errorf("a node that has joined has %q", got)
 	}
 	c.start(victim)
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 	q.check(t)
-	if got := late.order("FCALL", "f", "0"); got != "11" {
+	if got := late.mustDo("FCALL", "f", "0"); got != "11" {
 		t.Errorf("a node that has joined answers %s", got)
 	}
 }
 
 // loadAtOnce: of changes at the same time none is lost, and one of those wins that exclude each other. Clients of a Redis
 // Cluster send theirs to all nodes.
-func loadAtOnce(t *testing.T, c *cluster) {
+func checkConcurrentFunctionLoads(t *testing.T, c *cluster) {
 	ctx, won := testContext(t), make(chan int, len(c.nodes))
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, n := range c.nodes {
-		client, slots := n.client(1), redis.NewClient(&redis.Options{Addr: n.slotsAddr(), ReadTimeout: limit})
+		client, slots := n.client(1), redis.NewClient(&redis.Options{Addr: n.clusterModeAddr(), ReadTimeout: waitTimeout})
 		defer slots.Close()
-		group.Go(func() {
+		wg.Go(func() {
 			if client.FunctionLoad(ctx, constantLibrary("rival", i)).Err() == nil {
 				won <- i
 			}
@@ -68,7 +68,7 @@ func loadAtOnce(t *testing.T, c *cluster) {
 			}
 		})
 	}
-	if group.Wait(); len(won) != 1 || c.nodes[0].order("FCALL", "rival", "0") != strconv.Itoa(<-won) {
+	if wg.Wait(); len(won) != 1 || c.nodes[0].mustDo("FCALL", "rival", "0") != strconv.Itoa(<-won) {
 		t.Error("not exactly one of the rivals has won")
 	}
 	if got := infoField(t, c.nodes[0].addr(), "number_of_libraries"); got != "6" {
@@ -77,18 +77,18 @@ func loadAtOnce(t *testing.T, c *cluster) {
 }
 
 // killElsewhere: one node shows and ends a function that runs at another.
-func killElsewhere(t *testing.T, c *cluster) {
-	c.nodes[0].order("FUNCTION", "LOAD", "#!lua name=spin\nredis.register_function('spin', function() while true do end end)")
+func checkRemoteFunctionKill(t *testing.T, c *cluster) {
+	c.nodes[0].mustDo("FUNCTION", "LOAD", "#!lua name=spin\nredis.register_function('spin', function() while true do end end)")
 	ended := make(chan string, 1)
 	go func() {
-		v, err := c.nodes[0].ask("FCALL", "spin", "0")
+		v, err := c.nodes[0].do("FCALL", "spin", "0")
 		ended <- fmt.Sprint(v.Format(), err)
 	}()
 	eventually(t, "the function in another node's FUNCTION STATS", func() bool {
-		v, _ := c.nodes[1].ask("FUNCTION", "STATS")
+		v, _ := c.nodes[1].do("FUNCTION", "STATS")
 		return strings.Contains(v.Format(), "spin")
 	})
-	c.nodes[2].order("FUNCTION", "KILL")
+	c.nodes[2].mustDo("FUNCTION", "KILL")
 	if got := <-ended; !strings.Contains(got, "killed by user") {
 		t.Errorf("the function ends with %s", got)
 	}
@@ -97,10 +97,10 @@ func killElsewhere(t *testing.T, c *cluster) {
 // TestScriptFlagsOnAReplica: while its master is away, a node refuses the scripts that a redis-server refuses.
 func TestScriptFlagsOnAReplica(t *testing.T) {
 	t.Parallel()
-	ours, theirs := dial(t, startNode(t).Addr), dial(t, target.StartRedis(t).Addr)
+	troupeConn, redisConn := dial(t, startNode(t).Addr), dial(t, target.StartRedis(t).Addr)
 	both := func(args ...string) {
 		t.Helper()
-		if got, want := do(t, ours, args...), do(t, theirs, args...); got != want {
+		if got, want := do(t, troupeConn, args...), do(t, redisConn, args...); got != want {
 			t.Errorf("%q: %s, want %s", args, got, want)
 		}
 	}

@@ -14,16 +14,16 @@ import (
 
 // TestGoRedis uses go-redis as programs do, in both protocols.
 func TestGoRedis(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) {
+	onRedisAndTroupe(t, func(t *testing.T, addr string) {
 		for _, protocol := range []int{2, 3} {
-			t.Run(fmt.Sprintf("RESP%d", protocol), func(t *testing.T) { goRedis(t, addr, protocol) })
+			t.Run(fmt.Sprintf("RESP%d", protocol), func(t *testing.T) { checkGoRedis(t, addr, protocol) })
 		}
 	})
 }
 
-func goRedis(t *testing.T, addr string, protocol int) {
+func checkGoRedis(t *testing.T, addr string, protocol int) {
 	c := redis.NewClient(&redis.Options{
-		Addr: addr, Protocol: protocol, PoolSize: 20, ReadTimeout: limit, ContextTimeoutEnabled: true,
+		Addr: addr, Protocol: protocol, PoolSize: 20, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
 	})
 	t.Cleanup(func() { _ = c.Close() })
 	if err := c.FlushAll(testContext(t)).Err(); err != nil {
@@ -41,7 +41,7 @@ func goRedis(t *testing.T, addr string, protocol int) {
 }
 
 // equal fails the test unless got is want and err is nil.
-func equal[T any](t *testing.T, what string, want T) func(got T, err error) {
+func expectEqual[T any](t *testing.T, what string, want T) func(got T, err error) {
 	t.Helper()
 	return func(got T, err error) {
 		t.Helper()
@@ -53,38 +53,38 @@ func equal[T any](t *testing.T, what string, want T) func(got T, err error) {
 
 func goRedisTypes(t *testing.T, c *redis.Client) {
 	ctx := testContext(t)
-	equal(t, "set", "OK")(c.Set(ctx, "types:s", "v", 0).Result())
+	expectEqual(t, "set", "OK")(c.Set(ctx, "types:s", "v", 0).Result())
 	if err := c.Get(ctx, "types:none").Err(); !errors.Is(err, redis.Nil) {
 		t.Errorf("get of nothing: %v", err)
 	}
-	equal(t, "mset", "OK")(c.MSet(ctx, "types:1", "a", "types:2", "b").Result())
-	equal(t, "mget", []any{"a", nil, "b"})(c.MGet(ctx, "types:1", "types:none", "types:2").Result())
-	equal[int64](t, "hset", 2)(c.HSet(ctx, "types:h", "f", 1, "g", "two").Result())
-	equal(t, "hgetall", map[string]string{"f": "1", "g": "two"})(c.HGetAll(ctx, "types:h").Result())
-	equal[int64](t, "rpush", 3)(c.RPush(ctx, "types:l", "a", "b", "c").Result())
-	equal(t, "lrange", []string{"a", "b", "c"})(c.LRange(ctx, "types:l", 0, -1).Result())
-	equal[int64](t, "zadd", 2)(c.ZAdd(ctx, "types:z", redis.Z{Score: 1.5, Member: "x"}, redis.Z{Score: 1, Member: "y"}).Result())
-	equal(t, "zrange", []redis.Z{{Score: 1, Member: "y"}, {Score: 1.5, Member: "x"}})(
+	expectEqual(t, "mset", "OK")(c.MSet(ctx, "types:1", "a", "types:2", "b").Result())
+	expectEqual(t, "mget", []any{"a", nil, "b"})(c.MGet(ctx, "types:1", "types:none", "types:2").Result())
+	expectEqual[int64](t, "hset", 2)(c.HSet(ctx, "types:h", "f", 1, "g", "two").Result())
+	expectEqual(t, "hgetall", map[string]string{"f": "1", "g": "two"})(c.HGetAll(ctx, "types:h").Result())
+	expectEqual[int64](t, "rpush", 3)(c.RPush(ctx, "types:l", "a", "b", "c").Result())
+	expectEqual(t, "lrange", []string{"a", "b", "c"})(c.LRange(ctx, "types:l", 0, -1).Result())
+	expectEqual[int64](t, "zadd", 2)(c.ZAdd(ctx, "types:z", redis.Z{Score: 1.5, Member: "x"}, redis.Z{Score: 1, Member: "y"}).Result())
+	expectEqual(t, "zrange", []redis.Z{{Score: 1, Member: "y"}, {Score: 1.5, Member: "x"}})(
 		c.ZRangeWithScores(ctx, "types:z", 0, -1).Result())
-	equal(t, "zscore", 1.5)(c.ZScore(ctx, "types:z", "x").Result())
-	equal[int64](t, "sadd", 2)(c.SAdd(ctx, "types:set", "x", "y").Result())
-	equal(t, "smismember", []bool{true, false})(c.SMIsMember(ctx, "types:set", "x", "z").Result())
-	equal(t, "expire", true)(c.Expire(ctx, "types:s", limit).Result())
-	equal(t, "rename", "OK")(c.Rename(ctx, "types:1", "types:renamed").Result())
-	equal(t, "type", "zset")(c.Type(ctx, "types:z").Result())
+	expectEqual(t, "zscore", 1.5)(c.ZScore(ctx, "types:z", "x").Result())
+	expectEqual[int64](t, "sadd", 2)(c.SAdd(ctx, "types:set", "x", "y").Result())
+	expectEqual(t, "smismember", []bool{true, false})(c.SMIsMember(ctx, "types:set", "x", "z").Result())
+	expectEqual(t, "expire", true)(c.Expire(ctx, "types:s", waitTimeout).Result())
+	expectEqual(t, "rename", "OK")(c.Rename(ctx, "types:1", "types:renamed").Result())
+	expectEqual(t, "type", "zset")(c.Type(ctx, "types:z").Result())
 	if err := c.LPush(ctx, "types:s", "x").Err(); err == nil || !redis.HasErrorPrefix(err, "WRONGTYPE") {
 		t.Errorf("lpush on a string: %v", err)
 	}
 }
 
 func goRedisPool(t *testing.T, c *redis.Client) {
-	const clients, each = 50, 40
+	const clients, perWorker = 50, 40
 	ctx := testContext(t)
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range clients {
-		group.Go(func() {
+		wg.Go(func() {
 			own := "pool:" + strconv.Itoa(i)
-			for n := range each {
+			for n := range perWorker {
 				if err := c.Incr(ctx, "pool:all").Err(); err != nil {
 					t.Error(err)
 				}
@@ -94,8 +94,8 @@ func goRedisPool(t *testing.T, c *redis.Client) {
 			}
 		})
 	}
-	group.Wait()
-	equal(t, "all increments", clients*each)(c.Get(ctx, "pool:all").Int())
+	wg.Wait()
+	expectEqual(t, "all increments", clients*perWorker)(c.Get(ctx, "pool:all").Int())
 }
 
 func goRedisPipeline(t *testing.T, c *redis.Client) {
@@ -141,16 +141,16 @@ func goRedisTx(t *testing.T, c *redis.Client) {
 // goRedisWatch moves money between accounts of different shards, as the WATCH
 // loop of the manual does; none may be made or lost.
 func goRedisWatch(t *testing.T, c *redis.Client) {
-	const clients, each, start = 6, 10, 1000
+	const clients, perWorker, start = 6, 10, 1000
 	ctx := testContext(t)
 	accounts := spreadKeys("watch:", 4, 16)
 	for _, a := range accounts {
-		equal(t, "set", "OK")(c.Set(ctx, a, start, 0).Result())
+		expectEqual(t, "set", "OK")(c.Set(ctx, a, start, 0).Result())
 	}
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range clients {
-		group.Go(func() {
-			for n := range each {
+		wg.Go(func() {
+			for n := range perWorker {
 				from, to := accounts[(i+n)%4], accounts[(i+n+1+n%3)%4]
 				if err := transfer(ctx, c, from, to, n+1); err != nil {
 					t.Error(err)
@@ -158,7 +158,7 @@ func goRedisWatch(t *testing.T, c *redis.Client) {
 			}
 		})
 	}
-	group.Wait()
+	wg.Wait()
 	total := 0
 	for _, a := range accounts {
 		balance, err := c.Get(ctx, a).Int()
@@ -215,9 +215,9 @@ func goRedisPubSub(t *testing.T, c *redis.Client) {
 		t.Errorf("ping while subscribed: %v %v", got, err)
 	}
 	for i := range 100 {
-		equal[int64](t, "receivers", 2)(c.Publish(ctx, "news", i).Result())
+		expectEqual[int64](t, "receivers", 2)(c.Publish(ctx, "news", i).Result())
 	}
-	equal[int64](t, "receivers", 1)(c.Publish(ctx, "sport", "goal").Result())
+	expectEqual[int64](t, "receivers", 1)(c.Publish(ctx, "sport", "goal").Result())
 	for i := range 100 {
 		for _, pattern := range []string{"", "new*"} {
 			m, err := sub.ReceiveMessage(ctx)
@@ -283,10 +283,10 @@ func goRedisScript(t *testing.T, c *redis.Client) {
 		t.Fatal(err)
 	}
 	for i := 1; i <= 3; i++ {
-		equal[any](t, "run", []any{5 * i, i, "done", nil, []any{"nested"}})(script.Run(ctx, c, keys, 5).Result())
+		expectEqual[any](t, "run", []any{5 * i, i, "done", nil, []any{"nested"}})(script.Run(ctx, c, keys, 5).Result())
 	}
-	equal(t, "exists", []bool{true})(script.Exists(ctx, c).Result())
-	equal[any](t, "computed keys", "15")(c.Eval(ctx, `return redis.call('GET', ARGV[1])`, nil, keys[0]).Result())
+	expectEqual(t, "exists", []bool{true})(script.Exists(ctx, c).Result())
+	expectEqual[any](t, "computed keys", "15")(c.Eval(ctx, `return redis.call('GET', ARGV[1])`, nil, keys[0]).Result())
 	if err := c.Eval(ctx, `return redis.call('LPUSH', KEYS[1], 1)`, keys[:1]).Err(); err == nil {
 		t.Error("an error in a script is lost")
 	}

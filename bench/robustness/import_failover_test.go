@@ -28,8 +28,8 @@ func startRedisReplica(t *testing.T, master string, args ...string) string {
 func awaitReply(t *testing.T, addr, part string, args ...string) {
 	t.Helper()
 	c := dial(t, addr)
-	patiently(t, fmt.Sprintf("%q in the reply to %q", part, args), func() bool {
-		v, _ := c.Do(limit, args...)
+	eventuallySlow(t, fmt.Sprintf("%q in the reply to %q", part, args), func() bool {
+		v, _ := c.Do(waitTimeout, args...)
 		return strings.Contains(string(v.Text), part) || strings.Contains(v.Format(), part)
 	})
 }
@@ -57,7 +57,7 @@ func startRedisClusterPair(
 	return addrs, ids
 }
 
-func TestSwitchRefusesDeposedMaster(t *testing.T) {
+func TestSwitchRefusesSupersededMaster(t *testing.T) {
 	t.Parallel()
 	node, source := startNode(t).Addr, startRedis(t, immediateSync...).Addr
 	replica := startRedisReplica(t, source)
@@ -98,8 +98,8 @@ func TestSwitchBlocksReplicas(t *testing.T) {
 
 func TestSwitchAndRedisClusterFailover(t *testing.T) {
 	t.Parallel()
-	for _, deposed := range []bool{false, true} {
-		t.Run(fmt.Sprint("deposed=", deposed), func(t *testing.T) {
+	for _, superseded := range []bool{false, true} {
+		t.Run(fmt.Sprint("deposed=", superseded), func(t *testing.T) {
 			t.Parallel()
 			node := startNode(t).Addr
 			addrs, ids := startRedisClusterPair(t, target.StartValkey, 16383)
@@ -108,7 +108,7 @@ func TestSwitchAndRedisClusterFailover(t *testing.T) {
 			awaitField(t, replica, "master_link_status", "up")
 			awaitReply(t, master, "slave "+ids[0], "CLUSTER", "NODES")
 			troupeImport(t, node, 0, "follows each change", "redis://"+master)
-			if deposed {
+			if superseded {
 				// The old master drops all cluster packets, so it does not learn of the failover.
 				must(t, master, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", "-2")
 				must(t, replica, "CLUSTER", "FAILOVER", "TAKEOVER")
@@ -138,7 +138,7 @@ func TestImportSurvivesAtomicSlotMigration(t *testing.T) {
 				// the middle of the migration.
 				runLines(t, addrs[0], "DEBUG SLOTMIGRATION PREVENT-PAUSE 1|"+
 					"CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE "+ids[1])
-				patiently(t, "further snapshots", func() bool {
+				eventuallySlow(t, "further snapshots", func() bool {
 					n, _ := strconv.Atoi(infoField(t, addrs[1], "sync_full"))
 					return n >= 3
 				})
@@ -209,7 +209,7 @@ func TestImportExplainsNewerCommands(t *testing.T) {
 		runLines(t, source, "FLUSHALL|MSET a 1 b 2|XADD x 1-1 f v")
 		troupeImport(t, node, 0, "follows each change", "redis://"+source, "--yes")
 		runLines(t, source, line)
-		patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+		eventuallySlow(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 		live := troupeImport(t, node, 1, "only the commands and options of Redis 7.0", "status")
 		if !strings.Contains(fromFile, named) || !strings.Contains(live, named) {
 			t.Errorf("the errors do not name %s:\n%s\n%s", named, fromFile, live)

@@ -84,7 +84,7 @@ func TestImportRefusesSourceWithoutReplication(t *testing.T) {
 	unchanged()
 }
 
-func TestImportEndsOnlyAtWriteToMissingDatabase(t *testing.T) {
+func TestImportFailsOnlyOnWriteToMissingDatabase(t *testing.T) {
 	t.Parallel()
 	node := target.Start(t, target.Options{Env: cleanEnv()}).Addr // This node logs errors.
 	source := startRedis(t, "--databases", "64").Addr
@@ -99,7 +99,7 @@ func TestImportEndsOnlyAtWriteToMissingDatabase(t *testing.T) {
 	awaitReply(t, node, "2", "DBSIZE")
 	// The source does not repeat SELECT when the link resumes.
 	send("CLIENT KILL TYPE replica|SET c 3")
-	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	eventuallySlow(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 	troupeImport(t, node, 1, "written to database 20", "status")
 	expectReply(t, node, "2", "DBSIZE")
 

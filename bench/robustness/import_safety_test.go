@@ -71,7 +71,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for says, content := range map[string][]byte{
+	for wantText, content := range map[string][]byte{
 		"ends too early": whole[:len(whole)/2],
 		"checksum":       bytes.Replace(whole, []byte("key:2999"), []byte("key:299x"), 1),
 		"does not have":  append(bytes.Clone(whole), client.Command([]byte("JSON.SET"), []byte("k"))...),
@@ -81,7 +81,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		troupeImport(t, node, 1, says, file, "--yes")
+		troupeImport(t, node, 1, wantText, file, "--yes")
 		unchanged()
 	}
 
@@ -99,7 +99,7 @@ func TestFailedImportKeepsData(t *testing.T) {
 		[]string{"CLIENT", "KILL", "TYPE", "replica"}, []string{"SELECT", "19"}, []string{"SET", "k", "1"}, []string{"EXEC"}); err != nil {
 		t.Fatal(err)
 	}
-	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	eventuallySlow(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 	troupeImport(t, node, 1, "database 19", "status")
 	expectReply(t, node, "3000", "DBSIZE")
 }
@@ -149,7 +149,7 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 	host, port, _ := net.SplitHostPort(node)
 	sentinel := startSentinel(t, source, "")
 	troupeImport(t, node, 0, "follows each change", "redis://"+source)
-	patiently(t, "Sentinel's look at the replica", func() bool { return len(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0 })
+	eventuallySlow(t, "Sentinel's look at the replica", func() bool { return len(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems) > 0 })
 	if found := namedFields(must(t, sentinel, "SENTINEL", "REPLICAS", "m").Elems[0]); string(found["port"].Text) == port {
 		t.Error("Sentinel has discovered the node")
 	}
@@ -159,7 +159,7 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 
 	// This Sentinel knows the address, as it would if a replica had run there before.
 	startSentinel(t, source, fmt.Sprintf("sentinel known-replica m %s %s\n", host, port))
-	patiently(t, "Sentinel's attempt", func() bool {
+	eventuallySlow(t, "Sentinel's attempt", func() bool {
 		return strings.Contains(server.Log(), "refused REPLICAOF from Sentinel") || infoField(t, node, "role") != "master"
 	})
 	expectReply(t, node, "2", "INCR", "new")
@@ -167,13 +167,13 @@ func TestSentinelCannotReconfigureTheCluster(t *testing.T) {
 	if log := server.Log(); !strings.Contains(log, "replacing all data") || !strings.Contains(log, "user default at 127.0.0.1") {
 		t.Errorf("the log does not say who replaced the data:\n%s", log)
 	}
-	patiently(t, "a cluster event", func() bool {
-		answer, err := http.Get("http://127.0.0.1:" + console + "/view")
+	eventuallySlow(t, "a cluster event", func() bool {
+		resp, err := http.Get("http://127.0.0.1:" + console + "/view")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Body.Close()
-		view, _ := io.ReadAll(answer.Body)
+		defer resp.Body.Close()
+		view, _ := io.ReadAll(resp.Body)
 		return bytes.Contains(view, []byte("All data is being replaced by that of "+source))
 	})
 }

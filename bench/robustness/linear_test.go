@@ -30,11 +30,11 @@ const (
 	historySteps = 40 // of one client; a step is one operation, or WATCH, reads and EXEC
 	// decideLimit is far above what porcupine needs for such a history: one that
 	// it leaves undecided is a failure.
-	decideLimit = time.Minute
+	checkerTimeout = time.Minute
 )
 
 // random starts the generator of a test and says how to get it again.
-func random(t *testing.T) uint64 {
+func testSeed(t *testing.T) uint64 {
 	t.Helper()
 	s := *seed
 	if s == 0 {
@@ -47,7 +47,7 @@ func random(t *testing.T) uint64 {
 // TestLinearizable: what eight clients see of six keys in different shards can be
 // put in one order that agrees with time and with one Redis.
 func TestLinearizable(t *testing.T) {
-	first := random(t)
+	first := testSeed(t)
 	t.Run("redis", func(t *testing.T) { // shows that the model is right
 		checkHistories(t, target.StartRedis(t).Addr, 1, first, max(1, *histories/4))
 	})
@@ -65,19 +65,19 @@ func TestLinearizable(t *testing.T) {
 // TestHistoriesHaveEffects: each command of the histories does more than miss,
 // and WATCH both lets pass and aborts; else they would show little.
 func TestHistoriesHaveEffects(t *testing.T) {
-	const most = 100 // in the first few all is seen
-	addr, first := startNode(t).Addr, random(t)
+	const limit = 100 // in the first few all is seen
+	addr, first := startNode(t).Addr, testSeed(t)
 	missing := map[string]bool{"an EXEC that was aborted": true, "an EXEC that was not": true}
-	for _, g := range grammar {
+	for _, g := range commandGrammar {
 		missing[g.name] = true
 	}
-	for i := uint64(0); i < most && len(missing) > 0; i++ {
-		for _, o := range record(t, addr, 16, first+i, nil) {
+	for i := uint64(0); i < limit && len(missing) > 0; i++ {
+		for _, o := range recordHistory(t, addr, 16, first+i, nil) {
 			in, reply := o.Input.(operation), o.Output.(string)
 			switch {
-			case in.kind == block && reply == null:
+			case in.kind == multiExec && reply == null:
 				delete(missing, "an EXEC that was aborted")
-			case in.kind == block:
+			case in.kind == multiExec:
 				delete(missing, "an EXEC that was not")
 			case in.kind == plain && reply != null && reply != "0" && reply != "[]" && reply[0] != '!':
 				delete(missing, in.commands[0].name)
@@ -85,26 +85,26 @@ func TestHistoriesHaveEffects(t *testing.T) {
 		}
 	}
 	if len(missing) > 0 {
-		t.Errorf("not seen in %d histories: %v", most, missing)
+		t.Errorf("not seen in %d histories: %v", limit, missing)
 	}
 }
 
 // TestLinearizableFindsFaults runs the same clients with a fault, one that a
 // client can make for itself: each must be found.
-func TestLinearizableFindsFaults(t *testing.T) {
-	first := random(t)
+func TestLinearizableDetectsFaults(t *testing.T) {
+	first := testSeed(t)
 	addr := startNode(t).Addr
 	for _, f := range []struct {
 		name  string
 		fault fault
 	}{
-		{"an MSET in two halves", splitMSet}, {"an EXEC without MULTI", splitExec}, {"a read of old values", oldReads},
+		{"an MSET in two halves", splitMSet}, {"an EXEC without MULTI", splitExec}, {"a read of old values", staleReads},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			const tries = 200
 			for i := range uint64(tries) {
-				h := record(t, addr, 16, first+i, f.fault)
-				if porcupine.CheckOperationsTimeout(model, h, decideLimit) == porcupine.Illegal {
+				h := recordHistory(t, addr, 16, first+i, f.fault)
+				if porcupine.CheckOperationsTimeout(model, h, checkerTimeout) == porcupine.Illegal {
 					t.Logf("found in history %d", i+1)
 					return
 				}
@@ -117,12 +117,12 @@ func TestLinearizableFindsFaults(t *testing.T) {
 func checkHistories(t *testing.T, addr string, shards int, first uint64, n int) {
 	t.Helper()
 	for i := range uint64(n) {
-		h := record(t, addr, shards, first+i, nil)
-		result, info := porcupine.CheckOperationsVerbose(model, h, decideLimit)
+		h := recordHistory(t, addr, shards, first+i, nil)
+		result, info := porcupine.CheckOperationsVerbose(model, h, checkerTimeout)
 		if result == porcupine.Ok {
 			continue
 		}
-		t.Errorf("history of -seed %d -histories 1: %s\n%s", first+i, result, transcript(h))
+		t.Errorf("history of -seed %d -histories 1: %s\n%s", first+i, result, formatHistory(h))
 		if *visualize != "" {
 			if err := porcupine.VisualizePath(model, info, *visualize); err != nil {
 				t.Error(err)
@@ -132,7 +132,7 @@ func checkHistories(t *testing.T, addr string, shards int, first uint64, n int) 
 	}
 }
 
-func transcript(h []porcupine.Operation) string {
+func formatHistory(h []porcupine.Operation) string {
 	slices.SortFunc(h, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	var b strings.Builder
 	for _, o := range h {
@@ -142,24 +142,24 @@ func transcript(h []porcupine.Operation) string {
 }
 
 // fault makes a client do wrong what an operation asks; it tells whether it did.
-type fault func(c *historian, o operation) (reply string, done bool)
+type fault func(c *historyClient, o operation) (reply string, done bool)
 
 // record lets the clients of one history loose on the server and returns it.
-func record(t *testing.T, addr string, shards int, seed uint64, f fault) []porcupine.Operation {
+func recordHistory(t *testing.T, addr string, shards int, seed uint64, f fault) []porcupine.Operation {
 	t.Helper()
 	ctx := testContext(t)
 	loadHistoryLibrary(t, addr)
 	keys := spreadKeys(fmt.Sprintf("%x:", seed), historyKeys, shards)
 	start := time.Now()
-	var group sync.WaitGroup
-	clients := make([]*historian, historyClients)
+	var wg sync.WaitGroup
+	clients := make([]*historyClient, historyClients)
 	for i := range clients {
-		c := &historian{
+		c := &historyClient{
 			ctx: ctx, id: i, keys: keys, start: start, fault: f, rand: rand.New(rand.NewPCG(seed, uint64(i))),
 			// One connection a client; half of them speak RESP3. A command must
 			// not be sent twice.
 			client: redis.NewClient(&redis.Options{
-				Addr: addr, PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: limit, ContextTimeoutEnabled: true,
+				Addr: addr, PoolSize: 1, Protocol: 2 + i%2, MaxRetries: -1, ReadTimeout: waitTimeout, ContextTimeoutEnabled: true,
 			}),
 		}
 		defer c.client.Close()
@@ -169,9 +169,9 @@ func record(t *testing.T, addr string, shards int, seed uint64, f fault) []porcu
 		clients[i] = c
 	}
 	for _, c := range clients {
-		group.Go(c.live)
+		wg.Go(c.run)
 	}
-	group.Wait()
+	wg.Wait()
 	var all []porcupine.Operation
 	for _, c := range clients {
 		if c.err != nil {
@@ -186,25 +186,25 @@ func record(t *testing.T, addr string, shards int, seed uint64, f fault) []porcu
 }
 
 // historian is a client that writes down what it asked, when, and what it heard.
-type historian struct {
-	ctx     context.Context
-	id      int
-	client  *redis.Client
-	keys    []string
-	start   time.Time
-	rand    *rand.Rand
-	fault   fault
-	values  int // different values made so far
-	history []porcupine.Operation
-	old     map[string]string // what reads answered first, for the fault of old reads
-	err     error
+type historyClient struct {
+	ctx         context.Context
+	id          int
+	client      *redis.Client
+	keys        []string
+	start       time.Time
+	rand        *rand.Rand
+	fault       fault
+	valueCount  int // different values made so far
+	history     []porcupine.Operation
+	cachedReads map[string]string // what reads answered first, for the fault of old reads
+	err         error
 }
 
-func (c *historian) live() {
+func (c *historyClient) run() {
 	for step := 0; step < historySteps && c.err == nil; step++ {
 		c.pause()
 		if c.rand.IntN(6) == 0 {
-			c.optimistic()
+			c.watchAndExec()
 			continue
 		}
 		c.perform(c.operation())
@@ -212,7 +212,7 @@ func (c *historian) live() {
 }
 
 // pause now and then lets the others pass.
-func (c *historian) pause() {
+func (c *historyClient) pause() {
 	switch c.rand.IntN(10) {
 	case 0:
 		time.Sleep(time.Duration(c.rand.IntN(2000)) * time.Microsecond)
@@ -221,8 +221,8 @@ func (c *historian) pause() {
 	}
 }
 
-func (c *historian) perform(o operation) string {
-	return c.note(o, func() string {
+func (c *historyClient) perform(o operation) string {
+	return c.record(o, func() string {
 		if c.fault != nil {
 			if reply, done := c.fault(c, o); done {
 				return reply
@@ -232,7 +232,7 @@ func (c *historian) perform(o operation) string {
 	})
 }
 
-func (c *historian) note(o operation, run func() string) string {
+func (c *historyClient) record(o operation, run func() string) string {
 	call := time.Since(c.start)
 	reply := run()
 	c.history = append(c.history, porcupine.Operation{
@@ -242,13 +242,13 @@ func (c *historian) note(o operation, run func() string) string {
 }
 
 // optimistic watches some keys, reads some, and executes.
-func (c *historian) optimistic() {
-	watched := command{name: "EXISTS", keys: c.someKeys(1 + c.rand.IntN(3))}
+func (c *historyClient) watchAndExec() {
+	watched := command{name: "EXISTS", keys: c.randomKeys(1 + c.rand.IntN(3))}
 	reads := make([]command, c.rand.IntN(3))
 	for i := range reads {
 		reads[i] = command{name: "GET", keys: []int{watched.keys[i%len(watched.keys)]}}
 	}
-	last := operation{client: c.id, kind: block, commands: c.commands(1 + c.rand.IntN(3))}
+	last := operation{client: c.id, kind: multiExec, commands: c.commands(1 + c.rand.IntN(3))}
 	names := make([]string, len(watched.keys))
 	for i, k := range watched.keys {
 		names[i] = c.keys[k]
@@ -261,10 +261,10 @@ func (c *historian) optimistic() {
 		})
 		for _, r := range reads {
 			o := operation{c.id, plain, []command{r}}
-			c.note(o, func() string { return c.send(tx, o) })
+			c.record(o, func() string { return c.send(tx, o) })
 		}
 		c.pause()
-		c.note(last, func() string { return c.send(tx, last) })
+		c.record(last, func() string { return c.send(tx, last) })
 		return nil
 	}, names...)
 	if err != nil && c.err == nil {
@@ -279,34 +279,34 @@ type sender interface {
 }
 
 // send runs an operation and returns its reply in the form of the model.
-func (c *historian) send(to sender, o operation) string {
+func (c *historyClient) send(to sender, o operation) string {
 	switch o.kind {
 	case plain:
 		return c.reply(o.commands[0], to.Do(c.ctx, c.args(o.commands[0])...))
-	case block:
-		return c.execute(to, o)
-	case chase:
+	case multiExec:
+		return c.execTransaction(to, o)
+	case dependentKey:
 		first := o.commands[0]
-		args := []any{"EVAL", chaseScript, 0, first.args[0]}
+		args := []any{"EVAL", dependentKeyScript, 0, first.args[0]}
 		for _, k := range first.keys {
 			args = append(args, c.keys[k])
 		}
 		return c.reply(first, to.Do(c.ctx, args...))
 	default:
-		return c.script(to, o)
+		return c.evalScript(to, o)
 	}
 }
 
-func (c *historian) args(cmd command) []any {
-	words := cmd.words(func(k int) string { return c.keys[k] })
-	args := make([]any, len(words))
-	for i, w := range words {
+func (c *historyClient) args(cmd command) []any {
+	argv := cmd.argv(func(k int) string { return c.keys[k] })
+	args := make([]any, len(argv))
+	for i, w := range argv {
 		args[i] = w
 	}
 	return args
 }
 
-func (c *historian) execute(to sender, o operation) string {
+func (c *historyClient) execTransaction(to sender, o operation) string {
 	cmds := make([]*redis.Cmd, len(o.commands))
 	_, err := to.TxPipelined(c.ctx, func(p redis.Pipeliner) error {
 		for i, cmd := range o.commands {
@@ -327,7 +327,7 @@ func (c *historian) execute(to sender, o operation) string {
 // runScript runs the commands that its arguments spell: each is its number of
 // words and its words, and a word that begins with "=" stands for a key. How a key is found
 // is the rest of the script.
-const runScript = `
+const scriptTemplate = `
 local out, i = {}, 2
 while i <= #ARGV do
 	local words = {}
@@ -342,12 +342,12 @@ end
 return out`
 
 var (
-	declaredScript = fmt.Sprintf(runScript, `KEYS[tonumber(string.sub(word, 2))]`)
-	computedScript = fmt.Sprintf(runScript, `ARGV[1] .. string.sub(word, 2)`)
+	declaredScript = fmt.Sprintf(scriptTemplate, `KEYS[tonumber(string.sub(word, 2))]`)
+	computedScript = fmt.Sprintf(scriptTemplate, `ARGV[1] .. string.sub(word, 2)`)
 )
 
 // chaseScript's second key depends on what it reads from its first.
-const chaseScript = `
+const dependentKeyScript = `
 local found = redis.pcall('GET', ARGV[2])
 if type(found) == 'table' then return found end
 local target = ARGV[3 + #(found or '') % (#ARGV - 2)]
@@ -368,35 +368,35 @@ func loadHistoryLibrary(t *testing.T, addr string) {
 }
 
 // scriptArgs returns the call of a script. Of every three clients one calls it as a function.
-func (c *historian) scriptArgs(o operation) []any {
+func (c *historyClient) scriptArgs(o operation) []any {
 	prefix, _, _ := strings.Cut(c.keys[0], ":")
 	prefix += ":"
-	keys, spelt := []any{}, []any{prefix}
+	keys, encoded := []any{}, []any{prefix}
 	mark := func(k int) string {
-		if o.kind == computed {
+		if o.kind == computedKeys {
 			return "=" + strings.TrimPrefix(c.keys[k], prefix)
 		}
 		keys = append(keys, c.keys[k])
 		return "=" + strconv.Itoa(len(keys))
 	}
 	for _, cmd := range o.commands {
-		words := cmd.words(mark)
-		spelt = append(spelt, len(words))
-		for _, w := range words {
-			spelt = append(spelt, w)
+		args := cmd.argv(mark)
+		encoded = append(encoded, len(args))
+		for _, w := range args {
+			encoded = append(encoded, w)
 		}
 	}
 	text, function := declaredScript, "declared"
-	if o.kind == computed {
+	if o.kind == computedKeys {
 		text, function = computedScript, "computed"
 	}
 	if o.client%3 == 0 {
-		return slices.Concat([]any{"FCALL", function, len(keys)}, keys, spelt)
+		return slices.Concat([]any{"FCALL", function, len(keys)}, keys, encoded)
 	}
-	return slices.Concat([]any{"EVAL", text, len(keys)}, keys, spelt)
+	return slices.Concat([]any{"EVAL", text, len(keys)}, keys, encoded)
 }
 
-func (c *historian) script(to sender, o operation) string {
+func (c *historyClient) evalScript(to sender, o operation) string {
 	got, err := to.Do(c.ctx, c.scriptArgs(o)...).Result()
 	replies, isArray := got.([]any)
 	if err != nil || !isArray || len(replies) != len(o.commands) {
@@ -410,7 +410,7 @@ func (c *historian) script(to sender, o operation) string {
 	return array(texts)
 }
 
-func (c *historian) reply(cmd command, r *redis.Cmd) string {
+func (c *historyClient) reply(cmd command, r *redis.Cmd) string {
 	v, err := r.Result()
 	var fromServer redis.Error
 	switch {
@@ -426,7 +426,7 @@ func (c *historian) reply(cmd command, r *redis.Cmd) string {
 
 // format writes a reply in the form of the model; the members of a set are put in
 // order.
-func (c *historian) format(cmd command, v any) string {
+func (c *historyClient) format(cmd command, v any) string {
 	switch v := v.(type) {
 	case nil:
 		return null
@@ -447,7 +447,7 @@ func (c *historian) format(cmd command, v any) string {
 }
 
 // splitMSet sets the keys of an MSET one after the other.
-func splitMSet(c *historian, o operation) (string, bool) {
+func splitMSet(c *historyClient, o operation) (string, bool) {
 	if o.kind != plain || o.commands[0].name != "MSET" {
 		return "", false
 	}
@@ -462,8 +462,8 @@ func splitMSet(c *historian, o operation) (string, bool) {
 }
 
 // splitExec runs the commands of a block one after the other.
-func splitExec(c *historian, o operation) (string, bool) {
-	if o.kind != block {
+func splitExec(c *historyClient, o operation) (string, bool) {
+	if o.kind != multiExec {
 		return "", false
 	}
 	replies := make([]string, len(o.commands))
@@ -475,20 +475,20 @@ func splitExec(c *historian, o operation) (string, bool) {
 }
 
 // oldReads answers each second GET of a key with what the first one answered.
-func oldReads(c *historian, o operation) (string, bool) {
+func staleReads(c *historyClient, o operation) (string, bool) {
 	first := o.commands[0]
 	if o.kind != plain || first.name != "GET" {
 		return "", false
 	}
-	if c.old == nil {
-		c.old = map[string]string{}
+	if c.cachedReads == nil {
+		c.cachedReads = map[string]string{}
 	}
 	key := c.keys[first.keys[0]]
-	if reply, seen := c.old[key]; seen {
-		delete(c.old, key)
+	if reply, seen := c.cachedReads[key]; seen {
+		delete(c.cachedReads, key)
 		return reply, true
 	}
 	reply := c.send(c.client, o)
-	c.old[key] = reply
+	c.cachedReads[key] = reply
 	return reply, true
 }

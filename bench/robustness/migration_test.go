@@ -46,9 +46,9 @@ func TestMigration(t *testing.T) {
 				must(t, m.source, "FLUSHALL")
 				m.chooseLimits(m.source, slices.Concat(encodingLimits, sourceLimits))
 				m.write(dial(t, m.source), m.random.values())
-				m.byFile()
-				m.byDump()
-				m.byLiveImportAndAOF()
+				m.viaRDBFile()
+				m.viaDump()
+				m.viaLiveImportAndAOF()
 			}
 		})
 	}
@@ -113,7 +113,7 @@ func (m *migration) expect(how, addr string, f fidelity, want map[string]string)
 	}
 }
 
-func (m *migration) byFile() {
+func (m *migration) viaRDBFile() {
 	m.chooseLimits(m.node, encodingLimits)
 	must(m, m.source, "SAVE")
 	troupeImport(m.T, m.node, 0, "Imported", filepath.Join(m.dir, "dump.rdb"), "--yes")
@@ -121,12 +121,12 @@ func (m *migration) byFile() {
 }
 
 // byDump moves every key to the node and back again.
-func (m *migration) byDump() {
+func (m *migration) viaDump() {
 	m.chooseLimits(m.node, encodingLimits)
 	want := readAll(m.T, m.source, serialized)
-	for _, way := range [][2]string{{m.source, m.node}, {m.node, m.source}} {
-		must(m, way[1], "FLUSHALL")
-		from, restores := dial(m, way[0]), [][]string(nil)
+	for _, direction := range [][2]string{{m.source, m.node}, {m.node, m.source}} {
+		must(m, direction[1], "FLUSHALL")
+		from, restores := dial(m, direction[0]), [][]string(nil)
 		for key := range want {
 			name, db, _ := strings.Cut(key, " in database ")
 			v, err := pipeline(from, []string{"SELECT", db}, []string{"DUMP", name}, []string{"PEXPIRETIME", name})
@@ -137,18 +137,18 @@ func (m *migration) byDump() {
 			restores = append(restores, []string{"SELECT", db},
 				[]string{"RESTORE", name, fmt.Sprint(max(expiry, 0)), string(v[1].Text), "ABSTTL"})
 		}
-		m.write(dial(m, way[1]), restores)
-		m.expect("DUMP at "+way[0], way[1], serialized, want)
+		m.write(dial(m, direction[1]), restores)
+		m.expect("DUMP at "+direction[0], direction[1], serialized, want)
 	}
 }
 
 // byLiveImportAndAOF imports the source while it takes writes, and then the AOF that those writes have left.
-func (m *migration) byLiveImportAndAOF() {
+func (m *migration) viaLiveImportAndAOF() {
 	m.chooseLimits(m.node, encodingLimits)
 	must(m, m.source, "CONFIG", "SET", "appendonly", "yes")
-	patiently(m.T, "an AOF", func() bool {
-		about := string(must(m, m.source, "INFO", "persistence").Text)
-		return strings.Contains(about, "aof_rewrite_in_progress:0") && strings.Contains(about, "aof_rewrite_scheduled:0")
+	eventuallySlow(m.T, "an AOF", func() bool {
+		info := string(must(m, m.source, "INFO", "persistence").Text)
+		return strings.Contains(info, "aof_rewrite_in_progress:0") && strings.Contains(info, "aof_rewrite_scheduled:0")
 	})
 	writer, background := dial(m, m.source), generator{rand.New(rand.NewPCG(m.random.Uint64(), 0))}
 	var stopped atomic.Bool

@@ -108,13 +108,13 @@ func (g generator) score() string {
 // expand returns the commands of a template. key, if it is not empty, stands for {key}.
 func (g generator) expand(template, key string) (commands [][]string) {
 	for command := range strings.SplitSeq(template, ";") {
-		words := strings.Fields(command)
-		for i, w := range words {
+		args := strings.Fields(command)
+		for i, w := range args {
 			if name, ok := strings.CutPrefix(w, "{"); ok {
-				words[i] = g.placeholder(strings.TrimSuffix(name, "}"), key)
+				args[i] = g.placeholder(strings.TrimSuffix(name, "}"), key)
 			}
 		}
-		commands = append(commands, words)
+		commands = append(commands, args)
 	}
 	return commands
 }
@@ -244,16 +244,16 @@ func readAll(t *testing.T, addr string, f fidelity) map[string]string {
 			if key == "brief" {
 				continue
 			}
-			about := ask([]string{"TYPE", key}, []string{"PEXPIRETIME", key})
+			info := ask([]string{"TYPE", key}, []string{"PEXPIRETIME", key})
 			read := map[string][]string{
 				"string": {"GET", key}, "list": {"LRANGE", key, "0", "-1"}, "set": {"SMEMBERS", key}, "hash": {"HGETALL", key},
 				"zset": {"ZRANGE", key, "0", "-1", "WITHSCORES"}, "stream": {"XINFO", "STREAM", key, "FULL", "COUNT", "0"},
-			}[string(about[0].Text)]
+			}[string(info[0].Text)]
 			if strings.HasPrefix(key, "hll") && f != serialized {
 				read[0] = "PFCOUNT"
 			}
-			all[fmt.Sprintf("%s in database %d", key, db)] = fmt.Sprintf("%s, expires %s\n%s", about[0].Text, about[1].Text,
-				strings.Join(describeValue(t, string(about[0].Text), ask(read)[0], f), "\n"))
+			all[fmt.Sprintf("%s in database %d", key, db)] = fmt.Sprintf("%s, expires %s\n%s", info[0].Text, info[1].Text,
+				strings.Join(describeValue(t, string(info[0].Text), ask(read)[0], f), "\n"))
 		}
 	}
 	return all
@@ -297,8 +297,8 @@ func describeStream(s map[string]client.Value, f fidelity) (lines []string) {
 		add(entry)
 		exists[string(entry.Elems[0].Text)] = true
 	}
-	for _, group := range s["groups"].Elems {
-		g := namedFields(group)
+	for _, wg := range s["groups"].Elems {
+		g := namedFields(wg)
 		add(g["name"], g["last-delivered-id"])
 		for _, p := range g["pending"].Elems {
 			if f == serialized {

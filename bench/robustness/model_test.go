@@ -24,14 +24,14 @@ const (
 // order of its members.
 type state struct {
 	values [historyKeys]string
-	watch  [historyClients]watching
+	watch  [historyClients]watchSet
 }
 
 // watching is a bit for each key that a client watches, and spoilt once one of
 // them was touched.
-type watching uint8
+type watchSet uint8
 
-const spoilt watching = 1 << 7
+const watchDirty watchSet = 1 << 7
 
 const (
 	stringType = 's'
@@ -62,7 +62,7 @@ type command struct {
 }
 
 // words is the command as a client sends it.
-func (c command) words(key func(int) string) []string {
+func (c command) argv(key func(int) string) []string {
 	w := []string{c.name}
 	for i, k := range c.keys {
 		w = append(w, key(k))
@@ -79,19 +79,19 @@ func (c command) words(key func(int) string) []string {
 func (c command) interleaved() bool { return c.name == "MSET" || c.name == "MSETNX" }
 
 func (c command) String() string {
-	return strings.Join(c.words(func(k int) string { return "k" + integer(k) }), " ")
+	return strings.Join(c.argv(func(k int) string { return "k" + integer(k) }), " ")
 }
 
 // kind is the way in which an operation's commands are run.
 type kind int
 
 const (
-	plain    kind = iota // one command
-	block                // MULTI, commands, EXEC
-	declared             // a script that runs the commands, with its keys declared
-	computed             // the same, but the script makes the names of its keys
-	chase                // a script whose second key depends on what it finds in the first
-	watch                // WATCH of the keys of the first command
+	plain        kind = iota // one command
+	multiExec                // MULTI, commands, EXEC
+	declaredKeys             // a script that runs the commands, with its keys declared
+	computedKeys             // the same, but the script makes the names of its keys
+	dependentKey             // a script whose second key depends on what it finds in the first
+	watch                    // WATCH of the keys of the first command
 )
 
 var kindNames = []string{"", "EXEC ", "EVAL ", "EVAL (computed keys) ", "EVAL (keys from values) ", "WATCH "}
@@ -142,14 +142,14 @@ func (s *state) run(o operation) string {
 			s.watch[o.client] |= 1 << k
 		}
 		return ok
-	case block:
-		aborted := s.watch[o.client]&spoilt != 0
+	case multiExec:
+		aborted := s.watch[o.client]&watchDirty != 0
 		s.watch[o.client] = 0
 		if aborted {
 			return null
 		}
-	case chase:
-		return s.chase(o.commands[0])
+	case dependentKey:
+		return s.appendToDependentKey(o.commands[0])
 	}
 	replies := make([]string, len(o.commands))
 	for i, c := range o.commands {
@@ -159,28 +159,28 @@ func (s *state) run(o operation) string {
 }
 
 // chase appends to the key that the length of the first key's value chooses.
-func (s *state) chase(c command) string {
+func (s *state) appendToDependentKey(c command) string {
 	v := s.values[c.keys[0]]
-	if isOther(v, stringType) {
+	if isWrongType(v, stringType) {
 		return wrongType
 	}
 	targets := c.keys[1:]
 	return s.do(command{name: "APPEND", keys: targets[len(text(v))%len(targets):][:1], args: c.args})
 }
 
-func (s *state) do(c command) string { return steps[c.name](s, c.keys, c.args) }
+func (s *state) do(c command) string { return commandModels[c.name](s, c.keys, c.args) }
 
 // set makes v the value of key k; whoever watches the key finds it touched.
 func (s *state) set(k int, v string) {
 	s.values[k] = v
 	for i, w := range s.watch {
 		if w&(1<<k) != 0 {
-			s.watch[i] |= spoilt
+			s.watch[i] |= watchDirty
 		}
 	}
 }
 
-func isOther(v string, want byte) bool { return v != "" && v[0] != want }
+func isWrongType(v string, want byte) bool { return v != "" && v[0] != want }
 
 func text(v string) string { return strings.Join(elements(v), "") }
 
@@ -203,7 +203,7 @@ func value(kind byte, elements ...string) string {
 }
 
 // steps is what each command does to the state, and what it answers.
-var steps = map[string]func(s *state, k []int, args []string) string{
+var commandModels = map[string]func(s *state, k []int, args []string) string{
 	"GET": func(s *state, k []int, _ []string) string {
 		switch v := s.values[k[0]]; {
 		case v == "":
@@ -220,7 +220,7 @@ var steps = map[string]func(s *state, k []int, args []string) string{
 	},
 	"INCR": func(s *state, k []int, _ []string) string {
 		v := s.values[k[0]]
-		if isOther(v, stringType) {
+		if isWrongType(v, stringType) {
 			return wrongType
 		}
 		n := 0
@@ -236,7 +236,7 @@ var steps = map[string]func(s *state, k []int, args []string) string{
 	},
 	"APPEND": func(s *state, k []int, args []string) string {
 		v := s.values[k[0]]
-		if isOther(v, stringType) {
+		if isWrongType(v, stringType) {
 			return wrongType
 		}
 		longer := text(v) + args[0]
@@ -314,7 +314,7 @@ var steps = map[string]func(s *state, k []int, args []string) string{
 
 func lpush(s *state, k []int, args []string) string {
 	v := s.values[k[0]]
-	if isOther(v, listType) {
+	if isWrongType(v, listType) {
 		return wrongType
 	}
 	list := append([]string{args[0]}, elements(v)...)
@@ -338,7 +338,7 @@ func rpop(s *state, k []int, _ []string) string {
 
 func lrange(s *state, k []int, _ []string) string {
 	v := s.values[k[0]]
-	if isOther(v, listType) {
+	if isWrongType(v, listType) {
 		return wrongType
 	}
 	return array(elements(v))
@@ -350,7 +350,7 @@ func lmove(s *state, k []int, _ []string) string {
 	if from == "" {
 		return null
 	}
-	if from[0] != listType || isOther(to, listType) {
+	if from[0] != listType || isWrongType(to, listType) {
 		return wrongType
 	}
 	moved := rpop(s, k[:1], nil)
@@ -360,7 +360,7 @@ func lmove(s *state, k []int, _ []string) string {
 
 func sadd(s *state, k []int, args []string) string {
 	v := s.values[k[0]]
-	if isOther(v, setType) {
+	if isWrongType(v, setType) {
 		return wrongType
 	}
 	members := elements(v)
@@ -373,7 +373,7 @@ func sadd(s *state, k []int, args []string) string {
 
 func srem(s *state, k []int, args []string) string {
 	v := s.values[k[0]]
-	if isOther(v, setType) {
+	if isWrongType(v, setType) {
 		return wrongType
 	}
 	members := elements(v)
@@ -388,7 +388,7 @@ func srem(s *state, k []int, args []string) string {
 func sunion(s *state, k []int, _ []string) string {
 	var all []string
 	for _, key := range k {
-		if isOther(s.values[key], setType) {
+		if isWrongType(s.values[key], setType) {
 			return wrongType
 		}
 		all = append(all, elements(s.values[key])...)
@@ -401,7 +401,7 @@ func smove(s *state, k []int, args []string) string {
 	switch {
 	case from == "":
 		return "0"
-	case from[0] != setType || isOther(to, setType):
+	case from[0] != setType || isWrongType(to, setType):
 		return wrongType
 	case k[0] == k[1] && slices.Contains(elements(from), args[0]):
 		return "1"
@@ -414,7 +414,7 @@ func smove(s *state, k []int, args []string) string {
 
 func sinterstore(s *state, k []int, _ []string) string {
 	for _, key := range k[1:] {
-		if isOther(s.values[key], setType) {
+		if isWrongType(s.values[key], setType) {
 			return wrongType
 		}
 	}
@@ -430,18 +430,18 @@ func sinterstore(s *state, k []int, _ []string) string {
 }
 
 // The checker must be able to fail: these histories are no Redis's.
-func TestModelRejects(t *testing.T) {
+func TestModelRejectsIllegalHistories(t *testing.T) {
 	set := func(k int, v string) command { return command{name: "SET", keys: []int{k}, args: []string{v}} }
 	mset := command{name: "MSET", keys: []int{0, 1}, args: []string{"a", "a"}}
 	get := func(k int) command { return command{name: "GET", keys: []int{k}} }
 	mget := command{name: "MGET", keys: []int{0, 1}}
 	type event struct {
 		operation
-		call, answer int64
-		reply        string
+		call, returned int64
+		reply          string
 	}
-	op := func(client int, call, answer int64, reply string, k kind, c ...command) event {
-		return event{operation{client, k, c}, call, answer, reply}
+	op := func(client int, call, returned int64, reply string, k kind, c ...command) event {
+		return event{operation{client, k, c}, call, returned, reply}
 	}
 	for _, h := range []struct {
 		name   string
@@ -455,25 +455,25 @@ func TestModelRejects(t *testing.T) {
 			op(0, 1, 9, ok, plain, mset), op(1, 2, 3, "[a a]", plain, mget), op(1, 4, 5, null, plain, get(1)),
 		}, porcupine.Illegal},
 		{"half an EXEC", []event{
-			op(0, 1, 9, "[OK OK]", block, set(0, "a"), set(1, "a")), op(1, 2, 3, "a", plain, get(0)), op(1, 4, 5, null, plain, get(1)),
+			op(0, 1, 9, "[OK OK]", multiExec, set(0, "a"), set(1, "a")), op(1, 2, 3, "a", plain, get(0)), op(1, 4, 5, null, plain, get(1)),
 		}, porcupine.Illegal},
 		{"EXEC after a watched key was touched", []event{
-			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")), op(0, 5, 6, "[OK]", block, set(1, "a")),
+			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")), op(0, 5, 6, "[OK]", multiExec, set(1, "a")),
 		}, porcupine.Illegal},
 		{"EXEC aborted by a touched key", []event{
-			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")), op(0, 5, 6, null, block, set(1, "a")),
+			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(0, "a")), op(0, 5, 6, null, multiExec, set(1, "a")),
 		}, porcupine.Ok},
 		{"EXEC aborted for nothing", []event{
-			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(1, "a")), op(0, 5, 6, null, block, set(1, "a")),
+			op(0, 1, 2, ok, watch, get(0)), op(1, 3, 4, ok, plain, set(1, "a")), op(0, 5, 6, null, multiExec, set(1, "a")),
 		}, porcupine.Illegal},
 	} {
 		var history []porcupine.Operation
 		for _, e := range h.events {
 			history = append(history, porcupine.Operation{
-				ClientId: e.client, Input: e.operation, Call: e.call, Output: e.reply, Return: e.answer,
+				ClientId: e.client, Input: e.operation, Call: e.call, Output: e.reply, Return: e.returned,
 			})
 		}
-		if got := porcupine.CheckOperationsTimeout(model, history, limit); got != h.want {
+		if got := porcupine.CheckOperationsTimeout(model, history, waitTimeout); got != h.want {
 			t.Errorf("%s: %s, want %s", h.name, got, h.want)
 		}
 	}

@@ -22,8 +22,8 @@ import (
 const (
 	// limit is how long anything may take before a test calls it stuck: only a
 	// defect meets it, however loaded the machine is.
-	limit = 30 * time.Second
-	slots = 1 << 14
+	waitTimeout = 30 * time.Second
+	slotCount   = 1 << 14
 )
 
 // manyLoops makes a node of four event loops on any machine, as a node has one
@@ -52,13 +52,13 @@ func startNode(t testing.TB, args ...string) *target.Server {
 // infoField returns a field of INFO, "" where there is none.
 func infoField(t testing.TB, addr, field string) string {
 	t.Helper()
-	c, err := client.Dial(addr, limit)
+	c, err := client.Dial(addr, waitTimeout)
 	if err != nil {
 		t.Error(err)
 		return ""
 	}
 	defer c.Close()
-	v, err := c.Do(limit, "INFO", "everything")
+	v, err := c.Do(waitTimeout, "INFO", "everything")
 	if err != nil {
 		t.Error(err)
 		return ""
@@ -70,7 +70,7 @@ func infoField(t testing.TB, addr, field string) string {
 
 // onBoth runs a test against redis-server, which shows that the test is right,
 // and against a node.
-func onBoth(t *testing.T, test func(t *testing.T, addr string)) {
+func onRedisAndTroupe(t *testing.T, test func(t *testing.T, addr string)) {
 	t.Run("redis", func(t *testing.T) { test(t, target.StartRedis(t).Addr) })
 	t.Run("troupe", func(t *testing.T) { test(t, startNode(t).Addr) })
 }
@@ -88,14 +88,14 @@ func cleanEnv() []string {
 
 func testContext(t testing.TB) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 4*limit)
+	ctx, cancel := context.WithTimeout(context.Background(), 4*waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
 func dial(t testing.TB, addr string) *client.Conn {
 	t.Helper()
-	c, err := client.Dial(addr, limit)
+	c, err := client.Dial(addr, waitTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func dial(t testing.TB, addr string) *client.Conn {
 // do sends a command and returns its reply in one line.
 func do(t testing.TB, c *client.Conn, args ...string) string {
 	t.Helper()
-	v, err := c.Do(limit, args...)
+	v, err := c.Do(waitTimeout, args...)
 	if err != nil {
 		t.Fatalf("%v: %v", args, err)
 	}
@@ -114,10 +114,10 @@ func do(t testing.TB, c *client.Conn, args ...string) string {
 }
 
 // keyIn returns a key with the prefix that lies in shard i of n.
-func keyIn(prefix string, i, n int) string {
+func keyInShard(prefix string, i, n int) string {
 	for j := 0; ; j++ {
 		key := fmt.Sprintf("%s%d", prefix, j)
-		if int(slot.Of([]byte(key)))*n/slots == i {
+		if int(slot.Of([]byte(key)))*n/slotCount == i {
 			return key
 		}
 	}
@@ -132,7 +132,7 @@ func spreadKeys(prefix string, n, shards int) []string {
 		if shards >= n {
 			at = i * shards / n
 		}
-		keys[i] = keyIn(fmt.Sprintf("%s%c", prefix, 'a'+i), at, shards)
+		keys[i] = keyInShard(fmt.Sprintf("%s%c", prefix, 'a'+i), at, shards)
 	}
 	return keys
 }
@@ -187,7 +187,7 @@ func (p *process) exitCode(t testing.TB) int {
 	select {
 	case <-p.done:
 		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(limit):
+	case <-time.After(waitTimeout):
 		t.Fatalf("%v goes on running; it wrote:\n%s%s", p.cmd.Args, p.stdout.String(), p.stderr.String())
 		return 0
 	}
@@ -232,7 +232,7 @@ func (b *lockedBuffer) String() string {
 // eventually waits for a state that must come.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(limit); !ok(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("never came: %s", what)
 		}
@@ -241,11 +241,11 @@ func eventually(t testing.TB, what string, ok func() bool) {
 
 // takePort listens on a loopback port until the test ends; 0 is any free one. It
 // tells which port, and whether somebody else has it already.
-func takePort(t testing.TB, port int) (taken int, other bool) {
+func occupyPort(t testing.TB, port int) (taken int, inUse bool) {
 	t.Helper()
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-	var refused *net.OpError
-	if errors.As(err, &refused) && port != 0 {
+	var opErr *net.OpError
+	if errors.As(err, &opErr) && port != 0 {
 		return port, true
 	}
 	if err != nil {

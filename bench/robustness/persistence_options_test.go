@@ -30,8 +30,8 @@ func TestPersistenceOptionsSurviveACrash(t *testing.T) {
 			c := dial(t, p.addr(t))
 			do(t, c, "SET", "k", "v")
 			if logs {
-				expectRefusal(t, nil, args, "in use by another node", "its own --dir")
-			} else if do(t, c, "SAVE"); textOfFile(filepath.Join("d", "dump.rdb")) == "" {
+				expectStartupError(t, nil, args, "in use by another node", "its own --dir")
+			} else if do(t, c, "SAVE"); readFileOrEmpty(filepath.Join("d", "dump.rdb")) == "" {
 				t.Error("the snapshot is not in --dir")
 			}
 			_ = p.cmd.Process.Kill()
@@ -49,8 +49,8 @@ func TestAppendOnlyLeavesAForeignDataDirectoryAlone(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "data"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	putFile(t, filepath.Join(dir, "data"), "customers.csv", "")
-	expectRefusal(t, nil, []string{"--dir", dir, "--port", "0", "--console-port", "0"}, "not Troupe's")
+	writeFile(t, filepath.Join(dir, "data"), "customers.csv", "")
+	expectStartupError(t, nil, []string{"--dir", dir, "--port", "0", "--console-port", "0"}, "not Troupe's")
 }
 
 func TestPersistenceOptionsWithoutEffectAreReported(t *testing.T) {

@@ -29,21 +29,21 @@ import (
 const (
 	// patience is how long a cluster may take for what it does by itself. It is far
 	// above what it needs on a loaded machine.
-	patience = 2 * limit
+	clusterTimeout = 2 * waitTimeout
 	// lookEvery is how often a test looks whether that has come.
-	lookEvery = 20 * time.Millisecond
+	pollInterval = 20 * time.Millisecond
 )
 
 // cluster is nodes that are processes of their own. They find each other by
 // addresses that no other test knows.
 type cluster struct {
-	t     *testing.T
-	name  string
-	flags []string // of every node
-	pass  string
-	place func(n *node) // gives a node its addresses, before it is started first
-	nodes []*node
-	join  []string // gossip addresses of the nodes that found the cluster
+	t           *testing.T
+	name        string
+	flags       []string // of every node
+	pass        string
+	assignAddrs func(n *node) // gives a node its addresses, before it is started first
+	nodes       []*node
+	seeds       []string // gossip addresses of the nodes that found the cluster
 	// losesData is set by tests that exceed the guarantees on purpose. In any other test, a report of lost data fails it.
 	losesData bool
 }
@@ -51,36 +51,36 @@ type cluster struct {
 // node is one node of a cluster, and the process that it is now.
 type node struct {
 	*process
-	c       *cluster
-	name    string
-	host    string
-	port    int
-	slots   int // the port of a Redis Cluster
-	console int
-	gossip  int
-	actor   int
-	stream  int
-	dir     string
-	founds  bool                   // a cluster, with the others that do
-	pass    string                 // that it is started with, "": the cluster's
-	noPass  bool                   // it is started without one
-	build   func() (string, error) // returns the program of another version, nil: it is of this one
-	witness bool                   // it keeps no keys
-	wrap    func(*exec.Cmd)        // changes how the process is started
-	started func(n *node)          // is called once it runs
+	c               *cluster
+	name            string
+	host            string
+	port            int
+	clusterModePort int // the port of a Redis Cluster
+	consolePort     int
+	gossipPort      int
+	actorPort       int
+	peerPort        int
+	dir             string
+	bootstraps      bool                   // a cluster, with the others that do
+	pass            string                 // that it is started with, "": the cluster's
+	noPass          bool                   // it is started without one
+	build           func() (string, error) // returns the program of another version, nil: it is of this one
+	witness         bool                   // it keeps no keys
+	wrap            func(*exec.Cmd)        // changes how the process is started
+	onStart         func(n *node)          // is called once it runs
 }
 
 // TestMain runs more tests at a time than there are processors: tests of clusters
 // wait more than they work.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	const atOnce = 3
-	if parallel := flag.Lookup("test.parallel"); parallel.Value.String() == parallel.DefValue && runtime.GOMAXPROCS(0) < atOnce {
-		_ = parallel.Value.Set(strconv.Itoa(atOnce))
+	const minParallel = 3
+	if parallel := flag.Lookup("test.parallel"); parallel.Value.String() == parallel.DefValue && runtime.GOMAXPROCS(0) < minParallel {
+		_ = parallel.Value.Set(strconv.Itoa(minParallel))
 	}
 	code := m.Run()
-	if npmFolder.path != "" {
-		_ = os.RemoveAll(npmFolder.path) // a temporary one
+	if npmDir.path != "" {
+		_ = os.RemoveAll(npmDir.path) // a temporary one
 	}
 	os.Exit(code)
 }
@@ -90,11 +90,11 @@ func newCluster(t *testing.T, n int, flags ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, name: fmt.Sprintf("%.30s-%x", strings.ReplaceAll(t.Name(), "/", "-"), rand.Uint64()), flags: flags}
 	for range n {
-		added := c.add()
-		added.founds = true
-		c.join = append(c.join, added.gossipAddr())
+		added := c.addNode()
+		added.bootstraps = true
+		c.seeds = append(c.seeds, added.gossipAddr())
 	}
-	t.Cleanup(c.end)
+	t.Cleanup(c.checkAndStop)
 	return c
 }
 
@@ -103,17 +103,17 @@ func startCluster(t *testing.T, n int, flags ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, n, flags...)
 	c.start(c.nodes...)
-	c.settle(c.nodes...)
+	c.awaitBalanced(c.nodes...)
 	return c
 }
 
 // add makes one more node.
-func (c *cluster) add() *node {
+func (c *cluster) addNode() *node {
 	c.t.Helper()
 	p := freePorts(c.t, 6)
-	n := &node{c: c, name: fmt.Sprintf("n%d", len(c.nodes)+1), host: "127.0.0.1", port: p[0], gossip: p[1], actor: p[2], stream: p[3], slots: p[4], console: p[5]}
-	if c.place != nil {
-		c.place(n)
+	n := &node{c: c, name: fmt.Sprintf("n%d", len(c.nodes)+1), host: "127.0.0.1", port: p[0], gossipPort: p[1], actorPort: p[2], peerPort: p[3], clusterModePort: p[4], consolePort: p[5]}
+	if c.assignAddrs != nil {
+		c.assignAddrs(n)
 	}
 	c.nodes = append(c.nodes, n)
 	return n
@@ -132,12 +132,12 @@ func (c *cluster) start(nodes ...*node) {
 
 func (n *node) args() []string {
 	args := []string{
-		"--bind", n.host, "--port", strconv.Itoa(n.port), "--cluster-mode-port", strconv.Itoa(n.slots), "--gossip-port", strconv.Itoa(n.gossip), "--actor-port", strconv.Itoa(n.actor),
-		"--peer-port", strconv.Itoa(n.stream), "--cluster", n.c.name, "--name", n.name, "--join", strings.Join(n.c.join, ","),
-		"--console-port", strconv.Itoa(n.console), "--log-level", "info",
+		"--bind", n.host, "--port", strconv.Itoa(n.port), "--cluster-mode-port", strconv.Itoa(n.clusterModePort), "--gossip-port", strconv.Itoa(n.gossipPort), "--actor-port", strconv.Itoa(n.actorPort),
+		"--peer-port", strconv.Itoa(n.peerPort), "--cluster", n.c.name, "--name", n.name, "--join", strings.Join(n.c.seeds, ","),
+		"--console-port", strconv.Itoa(n.consolePort), "--log-level", "info",
 	}
-	if n.founds {
-		args = append(args, "--bootstrap-expect", strconv.Itoa(len(n.c.join)))
+	if n.bootstraps {
+		args = append(args, "--bootstrap-expect", strconv.Itoa(len(n.c.seeds)))
 	}
 	if n.dir != "" {
 		args = append(args, "--dir", n.dir)
@@ -166,14 +166,14 @@ func (n *node) start() {
 	if n.wrap != nil {
 		n.wrap(cmd)
 	}
-	n.process = begin(n.c.t, cmd)
-	if n.started != nil {
-		n.started(n)
+	n.process = startProcess(n.c.t, cmd)
+	if n.onStart != nil {
+		n.onStart(n)
 	}
 }
 
 // begin starts a process that is killed with the test at the latest.
-func begin(t testing.TB, cmd *exec.Cmd) *process {
+func startProcess(t testing.TB, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{cmd: cmd, done: make(chan struct{})}
 	for _, e := range os.Environ() {
@@ -205,7 +205,7 @@ func begin(t testing.TB, cmd *exec.Cmd) *process {
 func (n *node) awaitStart() {
 	n.c.t.Helper()
 	n.c.await(n.name+" serves", func() string {
-		if n.ended() {
+		if n.exited() {
 			n.c.t.Fatalf("%s has ended:\n%s%s", n.name, n.stdout.String(), n.stderr.String())
 		}
 		if !strings.Contains(n.stdout.String(), "listens on ") {
@@ -215,7 +215,7 @@ func (n *node) awaitStart() {
 	})
 }
 
-func (n *node) ended() bool {
+func (n *node) exited() bool {
 	select {
 	case <-n.done:
 		return true
@@ -224,9 +224,11 @@ func (n *node) ended() bool {
 	}
 }
 
-func (n *node) addr() string       { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }
-func (n *node) slotsAddr() string  { return net.JoinHostPort(n.host, strconv.Itoa(n.slots)) }
-func (n *node) gossipAddr() string { return net.JoinHostPort(n.host, strconv.Itoa(n.gossip)) }
+func (n *node) addr() string { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }
+func (n *node) clusterModeAddr() string {
+	return net.JoinHostPort(n.host, strconv.Itoa(n.clusterModePort))
+}
+func (n *node) gossipAddr() string { return net.JoinHostPort(n.host, strconv.Itoa(n.gossipPort)) }
 
 // kill is kill -9.
 func (n *node) kill() {
@@ -248,7 +250,7 @@ func (n *node) terminate() {
 	n.signal(syscall.SIGTERM)
 	select {
 	case <-n.done:
-	case <-time.After(patience):
+	case <-time.After(clusterTimeout):
 		n.c.t.Fatalf("%s has not ended after SIGTERM; it wrote:\n%s%s", n.name, n.stdout.String(), n.stderr.String())
 	}
 	if code := n.cmd.ProcessState.ExitCode(); code != 0 {
@@ -257,28 +259,28 @@ func (n *node) terminate() {
 }
 
 // await waits for what must come; look returns what is not so yet.
-func (c *cluster) await(what string, look func() string) {
+func (c *cluster) await(what string, check func() string) {
 	c.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(lookEvery) {
-		why := look()
-		if why == "" {
+	for end := time.Now().Add(clusterTimeout); ; time.Sleep(pollInterval) {
+		reason := check()
+		if reason == "" {
 			return
 		}
 		if time.Now().After(end) {
-			c.t.Fatalf("never came: %s: %s", what, why)
+			c.t.Fatalf("never came: %s: %s", what, reason)
 		}
 	}
 }
 
 // ask sends one command on a connection of its own.
-func (n *node) ask(args ...string) (client.Value, error) {
-	return askAs(n, n.c.pass, args...)
+func (n *node) do(args ...string) (client.Value, error) {
+	return doWithPassword(n, n.c.pass, args...)
 }
 
 // order is ask for what must not be refused.
-func (n *node) order(args ...string) string {
+func (n *node) mustDo(args ...string) string {
 	n.c.t.Helper()
-	v, err := n.ask(args...)
+	v, err := n.do(args...)
 	if err != nil || v.Kind == client.Error {
 		n.c.t.Fatalf("%s: %v: %s %v", n.name, args, v.Format(), err)
 	}
@@ -287,7 +289,7 @@ func (n *node) order(args ...string) string {
 
 // status is how the cluster is, as this node sees it.
 func (n *node) status() (*session.ClusterStatus, error) {
-	v, err := n.ask("TROUPE", "STATUS")
+	v, err := n.do("TROUPE", "STATUS")
 	if err == nil && v.Kind == client.Error {
 		err = fmt.Errorf("%s", v.Text)
 	}
@@ -299,7 +301,7 @@ func (n *node) status() (*session.ClusterStatus, error) {
 }
 
 // view is status where there must be one.
-func (n *node) view() *session.ClusterStatus {
+func (n *node) mustStatus() *session.ClusterStatus {
 	n.c.t.Helper()
 	st, err := n.status()
 	if err != nil {
@@ -310,7 +312,7 @@ func (n *node) view() *session.ClusterStatus {
 
 // settle waits until all of these nodes see themselves, nobody else, the shards evenly on
 // them, and as many voters as they can have: then one of three may end, however it does.
-func (c *cluster) settle(nodes ...*node) {
+func (c *cluster) awaitBalanced(nodes ...*node) {
 	c.t.Helper()
 	for _, n := range nodes {
 		c.await("a settled cluster at "+n.name, func() string {
@@ -318,22 +320,22 @@ func (c *cluster) settle(nodes ...*node) {
 			if err != nil {
 				return err.Error()
 			}
-			return unsettled(st, nodes)
+			return imbalance(st, nodes)
 		})
 	}
 }
 
-func unsettled(st *session.ClusterStatus, nodes []*node) string {
+func imbalance(st *session.ClusterStatus, nodes []*node) string {
 	if len(st.Nodes) != len(nodes) || st.Leader == 0 {
 		return fmt.Sprintf("%d nodes, led by %d", len(st.Nodes), st.Leader)
 	}
-	if most := (len(nodes)+1)/2*2 - 1; len(st.Voters) != min(most, catalog.MaxVoters) {
+	if maxVoters := (len(nodes)+1)/2*2 - 1; len(st.Voters) != min(maxVoters, catalog.MaxVoters) {
 		return fmt.Sprintf("%d vote", len(st.Voters))
 	}
-	keepers := 0
+	dataNodes := 0
 	for _, n := range nodes {
 		if !n.witness {
-			keepers++
+			dataNodes++
 		}
 	}
 	for _, n := range nodes {
@@ -341,7 +343,7 @@ func unsettled(st *session.ClusterStatus, nodes []*node) string {
 		if m == nil || m.State != "up" || m.Witness != n.witness || n.witness && m.Shards > 0 {
 			return fmt.Sprintf("%s is %+v", n.name, m)
 		}
-		if least := len(st.Shards) / keepers; !n.witness && (m.Shards < least || m.Shards > least+1) {
+		if least := len(st.Shards) / dataNodes; !n.witness && (m.Shards < least || m.Shards > least+1) {
 			return fmt.Sprintf("%s has %d of %d shards", n.name, m.Shards, len(st.Shards))
 		}
 	}
@@ -367,19 +369,19 @@ func memberOf(st *session.ClusterStatus, name string) *session.NodeStatus {
 func (n *node) client(connections int) *redis.Client {
 	c := redis.NewClient(&redis.Options{
 		Addr: n.addr(), Password: n.c.pass, PoolSize: connections, MaxRetries: -1, DialerRetries: 1,
-		DialTimeout: limit, ReadTimeout: limit, PoolTimeout: limit, ContextTimeoutEnabled: true,
+		DialTimeout: waitTimeout, ReadTimeout: waitTimeout, PoolTimeout: waitTimeout, ContextTimeoutEnabled: true,
 	})
 	n.c.t.Cleanup(func() { _ = c.Close() })
 	return c
 }
 
 // end looks for what no node may have written or caught, and ends them all.
-func (c *cluster) end() {
+func (c *cluster) checkAndStop() {
 	for _, n := range c.nodes {
 		if n.process == nil {
 			continue
 		}
-		if !n.ended() {
+		if !n.exited() {
 			_ = n.cmd.Process.Signal(syscall.SIGCONT)
 			if caught := infoField(c.t, n.addr(), "troupe_recovered_panics"); c.pass == "" && caught != "0" {
 				c.t.Errorf("%s caught %s panics", n.name, caught)
@@ -400,9 +402,9 @@ func (c *cluster) end() {
 }
 
 func tail(s string) string {
-	const most = 8 << 10
-	if len(s) > most {
-		return "…" + s[len(s)-most:]
+	const limit = 8 << 10
+	if len(s) > limit {
+		return "…" + s[len(s)-limit:]
 	}
 	return s
 }

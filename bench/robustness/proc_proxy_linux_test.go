@@ -22,12 +22,12 @@ import (
 const proxyHost = "127.0.0.2"
 
 // link is one direction between two nodes.
-type link struct{ from, to *node }
+type proxyLink struct{ from, to *node }
 
 // flow is what goes along a link to one of the ports "gossip", "control" and "data",
 // or comes back from it.
 type flow struct {
-	link
+	proxyLink
 	port string
 }
 
@@ -41,54 +41,54 @@ type proxy struct {
 	t       *testing.T
 	sockets map[*node]*net.UDPConn   // where its packets arrive
 	senders map[netip.AddrPort]*node // by where their packets come from
-	running sync.WaitGroup
+	wg      sync.WaitGroup
 
-	mu      sync.Mutex
-	changed sync.Cond // cuts or ended
-	ended   bool
-	cuts    map[link]bool
-	passed  map[flow]int // bytes
-	pids    map[*node]int
-	open    map[io.Closer]bool
-	calls   map[*net.TCPConn]link // connections that were carried, by their callers' ends
+	mu        sync.Mutex
+	changed   sync.Cond // cuts or ended
+	closed    bool
+	cuts      map[proxyLink]bool
+	forwarded map[flow]int // bytes
+	pids      map[*node]int
+	open      map[io.Closer]bool
+	conns     map[*net.TCPConn]proxyLink // connections that were carried, by their callers' ends
 }
 
 // behindProxy puts the nodes of a cluster, which have not been started yet, behind a
 // proxy.
-func behindProxy(t *testing.T, c *cluster) network {
+func newProxyNetwork(t *testing.T, c *cluster) network {
 	t.Helper()
 	p := &proxy{
 		t: t, sockets: map[*node]*net.UDPConn{}, senders: map[netip.AddrPort]*node{},
-		cuts: map[link]bool{}, passed: map[flow]int{}, pids: map[*node]int{}, open: map[io.Closer]bool{}, calls: map[*net.TCPConn]link{},
+		cuts: map[proxyLink]bool{}, forwarded: map[flow]int{}, pids: map[*node]int{}, open: map[io.Closer]bool{}, conns: map[*net.TCPConn]proxyLink{},
 	}
 	p.changed.L = &p.mu
-	t.Cleanup(p.end)
+	t.Cleanup(p.close)
 	c.flags = append(c.flags, "--advertise", proxyHost)
-	c.join = nil
+	c.seeds = nil
 	for _, n := range c.nodes {
-		c.join = append(c.join, proxied(n.gossip))
-		n.started = func(n *node) {
+		c.seeds = append(c.seeds, proxied(n.gossipPort))
+		n.onStart = func(n *node) {
 			p.mu.Lock()
 			p.pids[n] = n.cmd.Process.Pid
 			p.mu.Unlock()
 		}
-		l, err := net.ListenPacket("udp4", proxied(n.gossip))
+		l, err := net.ListenPacket("udp4", proxied(n.gossipPort))
 		if err != nil {
 			t.Fatal(err)
 		}
 		p.sockets[n] = l.(*net.UDPConn)
 		p.senders[netip.MustParseAddrPort(n.gossipAddr())] = n
-		p.keep(l)
+		p.track(l)
 	}
 	for _, n := range c.nodes {
-		p.running.Go(func() { p.carryPackets(n) })
-		for port, number := range map[string]int{"gossip": n.gossip, "control": n.actor, "data": n.stream} {
+		p.wg.Go(func() { p.forwardPackets(n) })
+		for port, number := range map[string]int{"gossip": n.gossipPort, "control": n.actorPort, "data": n.peerPort} {
 			l, err := net.Listen("tcp4", proxied(number))
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.keep(l)
-			p.running.Go(func() { p.accept(l, n, port, number) })
+			p.track(l)
+			p.wg.Go(func() { p.accept(l, n, port, number) })
 		}
 	}
 	return p
@@ -97,16 +97,16 @@ func behindProxy(t *testing.T, c *cluster) network {
 func proxied(port int) string { return net.JoinHostPort(proxyHost, strconv.Itoa(port)) }
 
 // keep closes c with the proxy, at once if that has ended.
-func (p *proxy) keep(c io.Closer) {
+func (p *proxy) track(c io.Closer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open[c] = true
-	if p.ended {
+	if p.closed {
 		_ = c.Close()
 	}
 }
 
-func (p *proxy) drop(c io.Closer) {
+func (p *proxy) untrack(c io.Closer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.open, c)
@@ -114,31 +114,31 @@ func (p *proxy) drop(c io.Closer) {
 }
 
 // end waits until nothing of the proxy is left.
-func (p *proxy) end() {
+func (p *proxy) close() {
 	p.mu.Lock()
-	p.ended = true
+	p.closed = true
 	for c := range p.open {
 		_ = c.Close()
 	}
 	p.changed.Broadcast()
 	p.mu.Unlock()
-	p.running.Wait()
+	p.wg.Wait()
 }
 
-func (p *proxy) cut(from *node, to ...*node) { p.set(true, from, to) }
+func (p *proxy) cut(from *node, to ...*node) { p.setCut(true, from, to) }
 
-func (p *proxy) heal(from *node, to ...*node) { p.set(false, from, to) }
+func (p *proxy) heal(from *node, to ...*node) { p.setCut(false, from, to) }
 
 // set cuts or heals. A cut of what never came this way would show nothing.
-func (p *proxy) set(cut bool, from *node, to []*node) {
+func (p *proxy) setCut(cut bool, from *node, to []*node) {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, n := range to {
-		l := link{from, n}
+		l := proxyLink{from, n}
 		p.cuts[l] = cut
 		for _, port := range []string{"gossip", "control", "data"} {
-			if p.passed[flow{l, port}] == 0 {
+			if p.forwarded[flow{l, port}] == 0 {
 				p.t.Errorf("of what %s says to %s, no %s has come through the proxy", from.name, n.name, port)
 			}
 		}
@@ -147,10 +147,10 @@ func (p *proxy) set(cut bool, from *node, to []*node) {
 }
 
 // giveUp ends the connections that are cut for their callers, as these do by themselves where no proxy acknowledges their packets.
-func (p *proxy) giveUp() {
+func (p *proxy) resetCutConns() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for c, l := range p.calls {
+	for c, l := range p.conns {
 		if p.cuts[l] {
 			reset(c)
 		}
@@ -159,7 +159,7 @@ func (p *proxy) giveUp() {
 
 // carryPackets takes the packets for a node. Each comes from its sender's gossip port,
 // and reaches the node from where that is reached.
-func (p *proxy) carryPackets(to *node) {
+func (p *proxy) forwardPackets(to *node) {
 	buf := make([]byte, 64<<10)
 	bound := netip.MustParseAddrPort(to.gossipAddr())
 	for {
@@ -168,20 +168,20 @@ func (p *proxy) carryPackets(to *node) {
 			return
 		}
 		from := p.senders[addr]
-		if from != nil && p.lets(flow{link{from, to}, "gossip"}, size) {
+		if from != nil && p.allowPacket(flow{proxyLink{from, to}, "gossip"}, size) {
 			_, _ = p.sockets[from].WriteToUDPAddrPort(buf[:size], bound) // the network may lose it
 		}
 	}
 }
 
 // lets tells whether a packet gets through, and counts it then.
-func (p *proxy) lets(f flow, size int) bool {
+func (p *proxy) allowPacket(f flow, size int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.cuts[f.link] {
+	if p.cuts[f.proxyLink] {
 		return false
 	}
-	p.passed[f] += size
+	p.forwarded[f] += size
 	return true
 }
 
@@ -191,37 +191,37 @@ func (p *proxy) accept(l net.Listener, to *node, port string, number int) {
 		if err != nil {
 			return
 		}
-		p.running.Go(func() {
-			p.keep(in)
-			defer p.drop(in)
-			p.connect(in.(*net.TCPConn), to, port, number)
+		p.wg.Go(func() {
+			p.track(in)
+			defer p.untrack(in)
+			p.forwardConn(in.(*net.TCPConn), to, port, number)
 		})
 	}
 }
 
 // connect carries one connection to a node. Its beginning needs both directions, as a
 // handshake does; one that was given up before never was.
-func (p *proxy) connect(in *net.TCPConn, to *node, port string, number int) {
-	from := p.caller(in)
-	there, back := flow{link{from, to}, port}, flow{link{to, from}, port}
-	if from == nil || !p.pass(there, 0) || !p.pass(back, 0) || p.caller(in) != from {
+func (p *proxy) forwardConn(in *net.TCPConn, to *node, port string, number int) {
+	from := p.dialer(in)
+	outbound, inbound := flow{proxyLink{from, to}, port}, flow{proxyLink{to, from}, port}
+	if from == nil || !p.awaitOpen(outbound, 0) || !p.awaitOpen(inbound, 0) || p.dialer(in) != from {
 		reset(in)
 		return
 	}
-	c, err := net.DialTimeout("tcp4", net.JoinHostPort(to.host, strconv.Itoa(number)), limit)
+	c, err := net.DialTimeout("tcp4", net.JoinHostPort(to.host, strconv.Itoa(number)), waitTimeout)
 	if err != nil {
 		reset(in)
 		return
 	}
-	p.keep(c)
-	defer p.drop(c)
+	p.track(c)
+	defer p.untrack(c)
 	p.mu.Lock()
-	p.calls[in] = there.link
+	p.conns[in] = outbound.proxyLink
 	p.mu.Unlock()
 	out := c.(*net.TCPConn)
 	var both sync.WaitGroup
-	both.Go(func() { p.pump(out, in, there, back) })
-	both.Go(func() { p.pump(in, out, back, there) })
+	both.Go(func() { p.pump(out, in, outbound, inbound) })
+	both.Go(func() { p.pump(in, out, inbound, outbound) })
 	both.Wait()
 }
 
@@ -230,11 +230,11 @@ func (p *proxy) pump(dst, src *net.TCPConn, along, back flow) {
 	buf := make([]byte, 64<<10)
 	for {
 		size, err := src.Read(buf)
-		if !p.pass(along, size) {
+		if !p.awaitOpen(along, size) {
 			return
 		}
 		if _, failed := dst.Write(buf[:size]); failed != nil {
-			if p.pass(back, 0) {
+			if p.awaitOpen(back, 0) {
 				reset(src)
 			}
 			return
@@ -251,14 +251,14 @@ func (p *proxy) pump(dst, src *net.TCPConn, along, back flow) {
 }
 
 // pass waits until bytes get through, and counts them then; not if the proxy ends.
-func (p *proxy) pass(f flow, size int) bool {
+func (p *proxy) awaitOpen(f flow, size int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.cuts[f.link] && !p.ended {
+	for p.cuts[f.proxyLink] && !p.closed {
 		p.changed.Wait()
 	}
-	p.passed[f] += size
-	return !p.ended
+	p.forwarded[f] += size
+	return !p.closed
 }
 
 // reset closes a connection as one that is not there any more.
@@ -269,13 +269,13 @@ func reset(c *net.TCPConn) {
 
 // caller returns the node whose process has the other end of a connection, nil: none
 // has. Its address does not tell, as nodes call from any port.
-func (p *proxy) caller(c *net.TCPConn) *node {
+func (p *proxy) dialer(c *net.TCPConn) *node {
 	p.mu.Lock()
 	pids := maps.Clone(p.pids)
 	p.mu.Unlock()
 	socket := socketOf(c.RemoteAddr(), c.LocalAddr())
 	for n, pid := range pids {
-		if holds(pid, socket) {
+		if hasOpenFile(pid, socket) {
 			return n
 		}
 	}
@@ -308,20 +308,20 @@ func socketOf(local, remote net.Addr) string {
 	if err := unix.Sendto(fd, b, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return ""
 	}
-	answer := make([]byte, 4096)
-	n, _, err := unix.Recvfrom(fd, answer, 0)
-	if err != nil || n < inodeAt+4 || native.Uint16(answer[4:]) != unix.SOCK_DIAG_BY_FAMILY {
+	resp := make([]byte, 4096)
+	n, _, err := unix.Recvfrom(fd, resp, 0)
+	if err != nil || n < inodeAt+4 || native.Uint16(resp[4:]) != unix.SOCK_DIAG_BY_FAMILY {
 		return ""
 	}
-	return fmt.Sprintf("socket:[%d]", native.Uint32(answer[inodeAt:]))
+	return fmt.Sprintf("socket:[%d]", native.Uint32(resp[inodeAt:]))
 }
 
 // holds tells whether a process has a file open.
-func holds(pid int, name string) bool {
-	folder := fmt.Sprintf("/proc/%d/fd/", pid)
-	files, _ := os.ReadDir(folder) // nothing, if it has ended
+func hasOpenFile(pid int, name string) bool {
+	dir := fmt.Sprintf("/proc/%d/fd/", pid)
+	files, _ := os.ReadDir(dir) // nothing, if it has ended
 	return slices.ContainsFunc(files, func(f os.DirEntry) bool {
-		link, err := os.Readlink(folder + f.Name())
+		link, err := os.Readlink(dir + f.Name())
 		return err == nil && link == name
 	})
 }

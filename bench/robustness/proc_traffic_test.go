@@ -18,27 +18,27 @@ import (
 
 // hangLimit is how long any reply may take, whatever happens to nodes other than the
 // one that is asked. The promise is 5 s; the rest is for a loaded machine.
-const hangLimit = 2 * promised
+const replyTimeout = 2 * maxReplyLatency
 
 // promised is after how long a command is answered, and a saga ended, at the latest.
-const promised = 5 * time.Second
+const maxReplyLatency = 5 * time.Second
 
 // traffic is clients that go on until they are told to end. Each writes keys of its
 // own, so it knows what it must read, and fails the test at the first error: none of
 // them tries anything twice.
 type traffic struct {
-	t       *testing.T
-	stop    chan struct{}
-	kinds   int // of steps
-	group   sync.WaitGroup
-	traders []*trader
-	slowest atomic.Int64
-	steps   atomic.Int64
-	aborted atomic.Int64 // EXEC after WATCH of keys that nobody has touched
+	t         *testing.T
+	done      chan struct{}
+	stepKinds int // of steps
+	wg        sync.WaitGroup
+	clients   []*trafficClient
+	slowest   atomic.Int64
+	steps     atomic.Int64
+	aborted   atomic.Int64 // EXEC after WATCH of keys that nobody has touched
 }
 
 // trader is one of the clients, and what it has stored.
-type trader struct {
+type trafficClient struct {
 	*traffic
 	via     *node
 	client  *redis.Client
@@ -51,59 +51,59 @@ type trader struct {
 }
 
 const (
-	traderKeys     = 60
-	traderCounters = 10
-	traderPause    = 3 * time.Millisecond // clients must leave the processors to the nodes, too
+	trafficKeys     = 60
+	trafficCounters = 10
+	trafficPause    = 3 * time.Millisecond // clients must leave the processors to the nodes, too
 )
 
 // startTraffic starts clients of each of the nodes.
-func startTraffic(t *testing.T, seed uint64, each int, nodes ...*node) *traffic {
+func startTraffic(t *testing.T, seed uint64, perNode int, nodes ...*node) *traffic {
 	t.Helper()
-	return trafficOf(t, seed, each, func(n *node) *redis.Client { return n.client(1) }, len(traderSteps), nodes...)
+	return startCustomTraffic(t, seed, perNode, func(n *node) *redis.Client { return n.client(1) }, len(trafficSteps), nodes...)
 }
 
 // trafficOf starts clients that take the first of the steps only.
-func trafficOf(t *testing.T, seed uint64, each int, client func(*node) *redis.Client, steps int, nodes ...*node) *traffic {
-	tr := &traffic{t: t, stop: make(chan struct{}), kinds: steps}
+func startCustomTraffic(t *testing.T, seed uint64, perNode int, client func(*node) *redis.Client, steps int, nodes ...*node) *traffic {
+	tr := &traffic{t: t, done: make(chan struct{}), stepKinds: steps}
 	for _, n := range nodes {
-		for range each {
-			id := len(tr.traders)
-			tr.traders = append(tr.traders, &trader{
+		for range perNode {
+			id := len(tr.clients)
+			tr.clients = append(tr.clients, &trafficClient{
 				traffic: tr, via: n, client: client(n), rand: rand.New(rand.NewPCG(seed, uint64(id))),
 				prefix: fmt.Sprintf("%x.%d:", seed, id), values: map[string]string{}, counts: map[string]int64{},
 			})
 		}
 	}
-	for _, c := range tr.traders {
-		tr.group.Go(c.live)
+	for _, c := range tr.clients {
+		tr.wg.Go(c.run)
 	}
-	t.Cleanup(tr.end)
+	t.Cleanup(tr.stop)
 	return tr
 }
 
 // end stops the clients. It may be called again.
-func (tr *traffic) end() {
+func (tr *traffic) stop() {
 	select {
-	case <-tr.stop:
+	case <-tr.done:
 	default:
-		close(tr.stop)
-		tr.group.Wait()
-		tr.t.Logf("%d steps of %d clients, the slowest took %v", tr.steps.Load(), len(tr.traders), time.Duration(tr.slowest.Load()))
+		close(tr.done)
+		tr.wg.Wait()
+		tr.t.Logf("%d steps of %d clients, the slowest took %v", tr.steps.Load(), len(tr.clients), time.Duration(tr.slowest.Load()))
 	}
 }
 
-func (c *trader) live() {
+func (c *trafficClient) run() {
 	ctx := context.Background()
 	for {
 		select {
-		case <-c.stop:
+		case <-c.done:
 			return
-		case <-time.After(time.Duration(c.rand.Int64N(int64(2 * traderPause)))):
+		case <-time.After(time.Duration(c.rand.Int64N(int64(2 * trafficPause)))):
 		}
-		kind := traderSteps[c.rand.IntN(c.kinds)]
-		began := time.Now()
+		kind := trafficSteps[c.rand.IntN(c.stepKinds)]
+		start := time.Now()
 		err := kind.run(c, ctx)
-		took := time.Since(began)
+		took := time.Since(start)
 		c.steps.Add(1)
 		if int64(took) > c.slowest.Load() {
 			c.slowest.Store(int64(took))
@@ -115,58 +115,58 @@ func (c *trader) live() {
 	}
 }
 
-var traderSteps = []struct {
+var trafficSteps = []struct {
 	name string
-	run  func(c *trader, ctx context.Context) error
+	run  func(c *trafficClient, ctx context.Context) error
 }{
-	{"SET", (*trader).set}, {"GET", (*trader).get}, {"MSET", (*trader).mset}, {"MGET", (*trader).mget},
-	{"a pipeline", (*trader).pipeline}, {"EVAL", (*trader).eval}, {"a blocking pop", (*trader).queue}, {"RENAME", (*trader).rename},
-	{"EXEC", (*trader).exec}, {"WATCH", (*trader).watch}, // go-redis does not send these again if a connection has ended
+	{"SET", (*trafficClient).set}, {"GET", (*trafficClient).get}, {"MSET", (*trafficClient).mset}, {"MGET", (*trafficClient).mget},
+	{"a pipeline", (*trafficClient).pipeline}, {"EVAL", (*trafficClient).eval}, {"a blocking pop", (*trafficClient).queue}, {"RENAME", (*trafficClient).rename},
+	{"EXEC", (*trafficClient).exec}, {"WATCH", (*trafficClient).watch}, // go-redis does not send these again if a connection has ended
 }
 
 // repeated is how many of the steps go-redis takes again on another connection, if its own ends before a command arrives.
-const repeated = 8
+const retryableSteps = 8
 
-func (c *trader) key() string { return c.prefix + strconv.Itoa(c.rand.IntN(traderKeys)) }
+func (c *trafficClient) key() string { return c.prefix + strconv.Itoa(c.rand.IntN(trafficKeys)) }
 
-func (c *trader) keys(n int) []string {
+func (c *trafficClient) keys(n int) []string {
 	all := make([]string, n)
-	for i, k := range c.rand.Perm(traderKeys)[:n] {
+	for i, k := range c.rand.Perm(trafficKeys)[:n] {
 		all[i] = c.prefix + strconv.Itoa(k)
 	}
 	return all
 }
 
-func (c *trader) value() string {
+func (c *trafficClient) value() string {
 	c.written++
 	return fmt.Sprintf("%s%d", c.prefix, c.written)
 }
 
 // same fails unless a read has found what was written, "" being nothing.
-func same(key string, got any, want string) error {
+func checkValue(key string, got any, want string) error {
 	if got == nil && want == "" || got == want {
 		return nil
 	}
 	return fmt.Errorf("%s is %v, want %q", key, got, want)
 }
 
-func (c *trader) set(ctx context.Context) error {
+func (c *trafficClient) set(ctx context.Context) error {
 	k, v := c.key(), c.value()
 	err := c.client.Set(ctx, k, v, 0).Err()
 	c.values[k] = v
 	return err
 }
 
-func (c *trader) get(ctx context.Context) error {
+func (c *trafficClient) get(ctx context.Context) error {
 	k := c.key()
 	got, err := c.client.Get(ctx, k).Result()
 	if err != nil && !errors.Is(err, redis.Nil) {
 		return err
 	}
-	return same(k, got, c.values[k])
+	return checkValue(k, got, c.values[k])
 }
 
-func (c *trader) mset(ctx context.Context) error {
+func (c *trafficClient) mset(ctx context.Context) error {
 	var pairs []any
 	for _, k := range c.keys(6) {
 		c.values[k] = c.value()
@@ -175,22 +175,24 @@ func (c *trader) mset(ctx context.Context) error {
 	return c.client.MSet(ctx, pairs...).Err()
 }
 
-func (c *trader) mget(ctx context.Context) error { return c.check(ctx, c.client, c.keys(8)) }
+func (c *trafficClient) mget(ctx context.Context) error { return c.check(ctx, c.client, c.keys(8)) }
 
 // check reads keys and compares them with what was written.
-func (c *trader) check(ctx context.Context, from *redis.Client, keys []string) error {
+func (c *trafficClient) check(ctx context.Context, from *redis.Client, keys []string) error {
 	got, err := from.MGet(ctx, keys...).Result()
 	for i, k := range keys {
 		if err == nil {
-			err = same(k, got[i], c.values[k])
+			err = checkValue(k, got[i], c.values[k])
 		}
 	}
 	return err
 }
 
-func (c *trader) counter() string { return c.prefix + "n" + strconv.Itoa(c.rand.IntN(traderCounters)) }
+func (c *trafficClient) counter() string {
+	return c.prefix + "n" + strconv.Itoa(c.rand.IntN(trafficCounters))
+}
 
-func (c *trader) exec(ctx context.Context) error {
+func (c *trafficClient) exec(ctx context.Context) error {
 	counters := []string{c.counter(), c.counter(), c.counter()}
 	got := make([]*redis.IntCmd, len(counters))
 	_, err := c.client.TxPipelined(ctx, func(p redis.Pipeliner) error {
@@ -208,7 +210,7 @@ func (c *trader) exec(ctx context.Context) error {
 	return err
 }
 
-func (c *trader) pipeline(ctx context.Context) error {
+func (c *trafficClient) pipeline(ctx context.Context) error {
 	const pairs = 8
 	keys := c.keys(pairs)
 	got := make([]*redis.StringCmd, pairs)
@@ -222,14 +224,14 @@ func (c *trader) pipeline(ctx context.Context) error {
 	})
 	for i, k := range keys {
 		if err == nil {
-			err = same(k, got[i].Val(), c.values[k])
+			err = checkValue(k, got[i].Val(), c.values[k])
 		}
 	}
 	return err
 }
 
 // eval swaps two values; the script's second key is not declared.
-func (c *trader) eval(ctx context.Context) error {
+func (c *trafficClient) eval(ctx context.Context) error {
 	const swap = `local a, b = redis.call('GET', KEYS[1]), redis.call('GET', ARGV[1])
 redis.call('SET', KEYS[1], b or ''); redis.call('SET', ARGV[1], a or ''); return {a or '', b or ''}`
 	k := c.keys(2)
@@ -244,7 +246,7 @@ redis.call('SET', KEYS[1], b or ''); redis.call('SET', ARGV[1], a or ''); return
 	return nil
 }
 
-func (c *trader) queue(ctx context.Context) error {
+func (c *trafficClient) queue(ctx context.Context) error {
 	list, other := c.prefix+"list", c.prefix+"other"
 	if len(c.queued) < 5 {
 		c.queued = append(c.queued, c.value())
@@ -260,14 +262,14 @@ func (c *trader) queue(ctx context.Context) error {
 }
 
 // watch executes if nobody has touched its keys, and nobody else may.
-func (c *trader) watch(ctx context.Context) error {
+func (c *trafficClient) watch(ctx context.Context) error {
 	k := c.keys(2)
 	return c.client.Watch(ctx, func(tx *redis.Tx) error {
 		got, err := tx.Get(ctx, k[0]).Result()
 		if err != nil && !errors.Is(err, redis.Nil) {
 			return err
 		}
-		if err := same(k[0], got, c.values[k[0]]); err != nil {
+		if err := checkValue(k[0], got, c.values[k[0]]); err != nil {
 			return err
 		}
 		v := c.value()
@@ -284,7 +286,7 @@ func (c *trader) watch(ctx context.Context) error {
 	}, k...)
 }
 
-func (c *trader) rename(ctx context.Context) error {
+func (c *trafficClient) rename(ctx context.Context) error {
 	k := c.keys(2)
 	if c.values[k[0]] == "" {
 		return c.set(ctx)
@@ -295,8 +297,8 @@ func (c *trader) rename(ctx context.Context) error {
 }
 
 // stored are the keys that the clients have left behind.
-func (tr *traffic) stored() (keys []string) {
-	for _, c := range tr.traders {
+func (tr *traffic) storedKeys() (keys []string) {
+	for _, c := range tr.clients {
 		keys = slices.AppendSeq(keys, maps.Keys(c.values))
 		keys = slices.AppendSeq(keys, maps.Keys(c.counts))
 		if len(c.queued) > 0 {
@@ -309,9 +311,9 @@ func (tr *traffic) stored() (keys []string) {
 // verify ends the clients and reads all that they have stored, from any node.
 func (tr *traffic) verify(from *node) {
 	tr.t.Helper()
-	tr.end()
+	tr.stop()
 	client, ctx := from.client(1), testContext(tr.t)
-	for _, c := range tr.traders {
+	for _, c := range tr.clients {
 		if err := c.check(ctx, client, slices.Collect(maps.Keys(c.values))); err != nil && len(c.values) > 0 {
 			tr.t.Errorf("in the end: %v", err)
 		}

@@ -24,41 +24,41 @@ import (
 // nodes that the test chooses. What a client asked has one of three outcomes: a reply;
 // a refusal, which must mean that nothing was done; or none that is known, and then
 // it may take effect at any time, or never.
-type inquest struct {
+type faultHistory struct {
 	c       *cluster
 	keys    [historyKeys]string
 	start   time.Time
-	stop    chan struct{}
-	group   sync.WaitGroup
-	clients []*witness
+	done    chan struct{}
+	wg      sync.WaitGroup
+	clients []*faultClient
 
-	mu      sync.Mutex
-	history []porcupine.Operation
-	refused int
-	unknown int
-	slow    []string // what took longer than is promised
-	slowest time.Duration
-	paused  *node // whose clients wait as long as it does
+	mu       sync.Mutex
+	history  []porcupine.Operation
+	rejected int
+	unknown  int
+	slow     []string // what took longer than is promised
+	slowest  time.Duration
+	paused   *node // whose clients wait as long as it does
 }
 
 // witness is one of the clients. It asks the node via, as long as that runs.
-type witness struct {
-	*inquest
-	id     int
-	via    *node
-	others []*node // that it asks when via has gone
-	client *redis.Client
-	rand   *rand.Rand
-	values int
+type faultClient struct {
+	*faultHistory
+	id         int
+	via        *node
+	fallbacks  []*node // that it asks when via has gone
+	client     *redis.Client
+	rand       *rand.Rand
+	valueCount int
 }
 
 // deed is what a history is made of: an operation, or the loss of keys.
-type deed struct {
+type historyEvent struct {
 	operation
 	lost []int
 }
 
-func (d deed) String() string {
+func (d historyEvent) String() string {
 	if d.lost != nil {
 		return fmt.Sprintf("the keys %v are lost", d.lost)
 	}
@@ -66,7 +66,7 @@ func (d deed) String() string {
 }
 
 // reads tells whether a deed changes nothing.
-func (d deed) reads() bool {
+func (d historyEvent) isReadOnly() bool {
 	return d.lost == nil && !slices.ContainsFunc(d.commands, func(c command) bool { return c.name != "GET" && c.name != "MGET" })
 }
 
@@ -74,7 +74,7 @@ func (d deed) reads() bool {
 var faultModel = porcupine.Model{
 	Init: func() any { return state{} },
 	Step: func(s, input, output any) (bool, any) {
-		next, d, reply := s.(state), input.(deed), output.(string)
+		next, d, reply := s.(state), input.(historyEvent), output.(string)
 		switch {
 		case d.lost != nil:
 			for _, k := range d.lost {
@@ -84,8 +84,8 @@ var faultModel = porcupine.Model{
 		case d.kind == plain && d.commands[0].name == "BLPOP":
 			return next.blpop(d.commands[0], reply), next
 		}
-		did := next.run(d.operation)
-		return reply == pending || reply == did, next
+		expected := next.run(d.operation)
+		return reply == pending || reply == expected, next
 	},
 	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%v → %v", input, output) },
 	DescribeState:     func(s any) string { return s.(state).String() },
@@ -114,87 +114,87 @@ var (
 )
 
 const (
-	witnessPause = 8 * time.Millisecond
-	blockFor     = "0.05" // seconds
+	faultClientPause = 8 * time.Millisecond
+	blockTimeout     = "0.05" // seconds
 )
 
 // startInquest lets clients loose on nodes; homes says on which node each key lies.
-func startInquest(c *cluster, seed uint64, homes [historyKeys]*node, clientsOf ...*node) *inquest {
+func startFaultHistory(c *cluster, seed uint64, placement [historyKeys]*node, endpoints ...*node) *faultHistory {
 	c.t.Helper()
-	clientsOf[0].order("FUNCTION", "LOAD", "REPLACE", historyLibrary)
-	q := &inquest{c: c, start: time.Now(), stop: make(chan struct{})}
-	st := c.nodes[0].view()
-	for i, home := range homes {
-		number := memberOf(st, home.name).Number
+	endpoints[0].mustDo("FUNCTION", "LOAD", "REPLACE", historyLibrary)
+	q := &faultHistory{c: c, start: time.Now(), done: make(chan struct{})}
+	st := c.nodes[0].mustStatus()
+	for i, primary := range placement {
+		number := memberOf(st, primary.name).Number
 		for j := 0; q.keys[i] == ""; j++ {
 			key := fmt.Sprintf("%x:%d:%d", seed, i, j)
-			if shard := int(slot.Of([]byte(key))) * len(st.Shards) / slots; st.Shards[shard].Primary == number {
+			if shard := int(slot.Of([]byte(key))) * len(st.Shards) / slotCount; st.Shards[shard].Primary == number {
 				q.keys[i] = key
 			}
 		}
 	}
 	for id := range historyClients {
-		via := clientsOf[id%len(clientsOf)]
-		w := &witness{inquest: q, id: id, via: via, rand: rand.New(rand.NewPCG(seed, uint64(id)))}
-		for _, n := range clientsOf {
+		via := endpoints[id%len(endpoints)]
+		w := &faultClient{faultHistory: q, id: id, via: via, rand: rand.New(rand.NewPCG(seed, uint64(id)))}
+		for _, n := range endpoints {
 			if n != via {
-				w.others = append(w.others, n)
+				w.fallbacks = append(w.fallbacks, n)
 			}
 		}
 		w.dial()
 		q.clients = append(q.clients, w)
 	}
 	for _, w := range q.clients {
-		q.group.Go(w.live)
+		q.wg.Go(w.run)
 	}
-	c.t.Cleanup(q.end)
+	c.t.Cleanup(q.stop)
 	return q
 }
 
-func (w *witness) dial() { w.client = w.via.client(1) }
+func (w *faultClient) dial() { w.client = w.via.client(1) }
 
-func (q *inquest) end() {
+func (q *faultHistory) stop() {
 	select {
-	case <-q.stop:
+	case <-q.done:
 	default:
-		close(q.stop)
-		q.group.Wait()
+		close(q.done)
+		q.wg.Wait()
 	}
 }
 
-func (w *witness) live() {
+func (w *faultClient) run() {
 	for {
 		select {
-		case <-w.stop:
+		case <-w.done:
 			return
-		case <-time.After(time.Duration(w.rand.Int64N(int64(2 * witnessPause)))):
+		case <-time.After(time.Duration(w.rand.Int64N(int64(2 * faultClientPause)))):
 		}
-		d := deed{operation: w.operation()}
+		d := historyEvent{operation: w.operation()}
 		call := time.Since(w.start)
 		reply, connected := w.perform(d.operation)
-		w.note(d, reply, call, time.Since(w.start))
-		if !connected && len(w.others) > 0 {
+		w.record(d, reply, call, time.Since(w.start))
+		if !connected && len(w.fallbacks) > 0 {
 			_ = w.client.Close()
-			w.via, w.others = w.others[0], append(w.others[1:], w.via)
+			w.via, w.fallbacks = w.fallbacks[0], append(w.fallbacks[1:], w.via)
 			w.dial()
 		}
 	}
 }
 
-func (q *inquest) note(d deed, reply string, call, end time.Duration) {
+func (q *faultHistory) record(d historyEvent, reply string, call, end time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if took := end - call; d.lost == nil && q.clients[d.client].via != q.paused {
 		q.slowest = max(q.slowest, took)
-		if took > promised {
+		if took > maxReplyLatency {
 			q.slow = append(q.slow, fmt.Sprintf("%v at %v: %v → %s", took, call, d, reply))
 		}
 	}
 	switch {
 	case strings.HasPrefix(reply, "!CLUSTERDOWN"):
-		q.refused++
+		q.rejected++
 		return
-	case reply == pending && d.reads():
+	case reply == pending && d.isReadOnly():
 		return // tells nothing
 	case reply == pending:
 		q.unknown++
@@ -204,15 +204,15 @@ func (q *inquest) note(d deed, reply string, call, end time.Duration) {
 }
 
 // lose notes that keys have been lost at some moment between two.
-func (q *inquest) lose(since time.Time, keys ...int) {
-	q.note(deed{operation: operation{client: 0}, lost: keys}, "", since.Sub(q.start), time.Since(q.start))
+func (q *faultHistory) recordLoss(since time.Time, keys ...int) {
+	q.record(historyEvent{operation: operation{client: 0}, lost: keys}, "", since.Sub(q.start), time.Since(q.start))
 }
 
 // operation draws what the client asks next.
-func (w *witness) operation() operation {
+func (w *faultClient) operation() operation {
 	o := operation{client: w.id, commands: []command{w.command()}}
 	if w.rand.IntN(4) == 0 {
-		o.kind = []kind{block, block, declared, computed}[w.rand.IntN(4)]
+		o.kind = []kind{multiExec, multiExec, declaredKeys, computedKeys}[w.rand.IntN(4)]
 		for range 1 + w.rand.IntN(2) {
 			o.commands = append(o.commands, w.command())
 		}
@@ -225,7 +225,7 @@ func (w *witness) operation() operation {
 	return o
 }
 
-func (w *witness) some(keys []int, n int) []int {
+func (w *faultClient) pickKeys(keys []int, n int) []int {
 	var all []int
 	for _, i := range w.rand.Perm(len(keys))[:n] {
 		all = append(all, keys[i])
@@ -233,39 +233,39 @@ func (w *witness) some(keys []int, n int) []int {
 	return all
 }
 
-func (w *witness) fresh(n int) (args []string) {
+func (w *faultClient) uniqueValues(n int) (args []string) {
 	for range n {
-		w.values++
-		args = append(args, strconv.Itoa(100000*(w.id+1)+10*w.values))
+		w.valueCount++
+		args = append(args, strconv.Itoa(100000*(w.id+1)+10*w.valueCount))
 	}
 	return args
 }
 
-func (w *witness) command() command {
+func (w *faultClient) command() command {
 	switch w.rand.IntN(11) {
 	case 0:
-		return command{"SET", w.some(stringKeys, 1), w.fresh(1)}
+		return command{"SET", w.pickKeys(stringKeys, 1), w.uniqueValues(1)}
 	case 1, 2:
-		return command{"GET", w.some(stringKeys, 1), nil}
+		return command{"GET", w.pickKeys(stringKeys, 1), nil}
 	case 3:
-		return command{"INCR", w.some(stringKeys, 1), nil}
+		return command{"INCR", w.pickKeys(stringKeys, 1), nil}
 	case 4, 5:
-		return command{"MSET", w.some(stringKeys, 2), w.fresh(2)}
+		return command{"MSET", w.pickKeys(stringKeys, 2), w.uniqueValues(2)}
 	case 6, 7:
-		return command{"MGET", w.some(stringKeys, 3), nil}
+		return command{"MGET", w.pickKeys(stringKeys, 3), nil}
 	case 8:
-		return command{"LPUSH", w.some(listKeys, 1), w.fresh(1)}
+		return command{"LPUSH", w.pickKeys(listKeys, 1), w.uniqueValues(1)}
 	case 9:
-		return command{"BLPOP", w.some(listKeys, 1+w.rand.IntN(2)), []string{blockFor}}
+		return command{"BLPOP", w.pickKeys(listKeys, 1+w.rand.IntN(2)), []string{blockTimeout}}
 	default:
-		return command{"LMOVE", w.some(listKeys, 2), []string{"RIGHT", "LEFT"}}
+		return command{"LMOVE", w.pickKeys(listKeys, 2), []string{"RIGHT", "LEFT"}}
 	}
 }
 
 // perform asks, and tells whether there still is a connection.
-func (w *witness) perform(o operation) (reply string, connected bool) {
+func (w *faultClient) perform(o operation) (reply string, connected bool) {
 	ctx := context.Background()
-	h := &historian{ctx: ctx, keys: w.keys[:]}
+	h := &historyClient{ctx: ctx, keys: w.keys[:]}
 	if o.kind == plain {
 		v, err := w.client.Do(ctx, h.args(o.commands[0])...).Result()
 		if list, isList := v.([]any); isList && o.commands[0].name == "BLPOP" && err == nil {
@@ -274,7 +274,7 @@ func (w *witness) perform(o operation) (reply string, connected bool) {
 		}
 		return w.outcome(h, o.commands[0], v, err)
 	}
-	if o.kind != block {
+	if o.kind != multiExec {
 		v, err := w.client.Do(ctx, h.scriptArgs(o)...).Result()
 		return w.outcome(h, o.commands[0], v, err)
 	}
@@ -298,7 +298,7 @@ func (w *witness) perform(o operation) (reply string, connected bool) {
 
 // executed tells whether EXEC has answered with the replies of commands; its own
 // failure is that of all of them.
-func (w *witness) executed(cmds []*redis.Cmd) bool {
+func (w *faultClient) executed(cmds []*redis.Cmd) bool {
 	for _, c := range cmds {
 		err := c.Err()
 		var fromServer redis.Error
@@ -319,7 +319,7 @@ func isFailure(text string) bool {
 }
 
 // outcome writes a reply in the form of the model.
-func (w *witness) outcome(h *historian, c command, v any, err error) (reply string, connected bool) {
+func (w *faultClient) outcome(h *historyClient, c command, v any, err error) (reply string, connected bool) {
 	var fromServer redis.Error
 	var timeout net.Error
 	switch {
@@ -335,38 +335,38 @@ func (w *witness) outcome(h *historian, c command, v any, err error) (reply stri
 		}
 		return "!" + err.Error(), true
 	case errors.As(err, &timeout) && timeout.Timeout():
-		w.c.t.Errorf("no answer from %s within %v to %v: %v", w.via.name, limit, c, err)
-	case !w.via.ended() && !errors.Is(err, io.EOF):
+		w.c.t.Errorf("no answer from %s within %v to %v: %v", w.via.name, waitTimeout, c, err)
+	case !w.via.exited() && !errors.Is(err, io.EOF):
 		w.c.t.Logf("%s: %v: %v", w.via.name, c, err)
 	}
 	return pending, false
 }
 
 // check ends the clients, and the history must be one of one Redis.
-func (q *inquest) check(t *testing.T) {
+func (q *faultHistory) check(t *testing.T) {
 	t.Helper()
-	q.end()
-	began := time.Now()
+	q.stop()
+	start := time.Now()
 	result, info := porcupine.Ok, porcupine.LinearizationInfo{}
 	likely := likelyHistories(q.history)
 	if !slices.ContainsFunc(likely, func(h []porcupine.Operation) bool {
-		return porcupine.CheckOperationsTimeout(faultModel, h, decideLimit/4) == porcupine.Ok
+		return porcupine.CheckOperationsTimeout(faultModel, h, checkerTimeout/4) == porcupine.Ok
 	}) {
-		result, info = porcupine.CheckOperationsVerbose(faultModel, q.history, decideLimit)
+		result, info = porcupine.CheckOperationsVerbose(faultModel, q.history, checkerTimeout)
 	}
 	t.Logf("%d operations, %d more refused, %d of unknown outcome, the slowest took %v; decided in %v",
-		len(q.history), q.refused, q.unknown, q.slowest, time.Since(began))
+		len(q.history), q.rejected, q.unknown, q.slowest, time.Since(start))
 	if len(q.slow) > 0 {
 		t.Logf("slow, with keys %v:\n%s", q.keys, strings.Join(q.slow, "\n"))
 	}
-	if q.slowest > hangLimit {
+	if q.slowest > replyTimeout {
 		t.Errorf("a reply took %v", q.slowest)
 	}
 	if result == porcupine.Ok {
 		return
 	}
 	t.Errorf("the history is %s, keys %v", result, q.keys)
-	explain(t, faultModel, likely[0])
+	explainFailure(t, faultModel, likely[0])
 	if *visualize != "" {
 		if err := porcupine.VisualizePath(faultModel, info, *visualize); err != nil {
 			t.Error(err)
@@ -395,7 +395,7 @@ func likelyHistories(history []porcupine.Operation) [][]porcupine.Operation {
 	var bounded []porcupine.Operation
 	for _, o := range history {
 		pushes := false
-		for _, c := range o.Input.(deed).commands {
+		for _, c := range o.Input.(historyEvent).commands {
 			if o.Output != pending || c.name != "LPUSH" {
 				continue
 			}
@@ -417,11 +417,11 @@ func likelyHistories(history []porcupine.Operation) [][]porcupine.Operation {
 func TestLikelyHistoriesKeepViolations(t *testing.T) {
 	push := func(value string) porcupine.Operation {
 		o := operation{commands: []command{{"LPUSH", []int{2}, []string{value}}}}
-		return porcupine.Operation{Input: deed{operation: o}, Output: pending, Return: never}
+		return porcupine.Operation{Input: historyEvent{operation: o}, Output: pending, Return: never}
 	}
 	pop := func(at int64, reply string) porcupine.Operation {
 		o := operation{commands: []command{{"RPOP", []int{2}, nil}}}
-		return porcupine.Operation{Input: deed{operation: o}, Call: at, Output: reply, Return: at + 1}
+		return porcupine.Operation{Input: historyEvent{operation: o}, Call: at, Output: reply, Return: at + 1}
 	}
 	legal := []porcupine.Operation{push("100010"), push("100020"), pop(10, "100020"), pop(20, null)}
 	if h := likelyHistories(legal)[0]; len(h) != 3 || !porcupine.CheckOperations(faultModel, h) {

@@ -17,12 +17,12 @@ import (
 // A node that is told to stop answers what it has taken, closes every connection
 // whatever its client is doing, gives the port back and ends with 0.
 func TestStopsCleanly(t *testing.T) {
-	for _, way := range []struct {
+	for _, method := range []struct {
 		name string
 		stop func(t *testing.T, p *process)
 	}{
-		{"SIGTERM", func(t *testing.T, p *process) { signal(t, p, syscall.SIGTERM) }},
-		{"SIGINT", func(t *testing.T, p *process) { signal(t, p, syscall.SIGINT) }},
+		{"SIGTERM", func(t *testing.T, p *process) { sendSignal(t, p, syscall.SIGTERM) }},
+		{"SIGINT", func(t *testing.T, p *process) { sendSignal(t, p, syscall.SIGINT) }},
 		{"SHUTDOWN", func(t *testing.T, p *process) {
 			c := dial(t, p.addr(t))
 			if err := c.Send([]byte("SHUTDOWN"), []byte("NOSAVE")); err != nil {
@@ -30,11 +30,11 @@ func TestStopsCleanly(t *testing.T) {
 			}
 		}},
 	} {
-		t.Run(way.name, func(t *testing.T) {
+		t.Run(method.name, func(t *testing.T) {
 			p := launch(t, nil, "--port", "0")
 			addr := p.addr(t)
 			open := clientsInEveryState(t, addr)
-			way.stop(t, p)
+			method.stop(t, p)
 			if code := p.exitCode(t); code != 0 {
 				t.Errorf("exit code %d:\n%s", code, p.stderr.String())
 			}
@@ -52,7 +52,7 @@ func TestStopsCleanly(t *testing.T) {
 	}
 }
 
-func signal(t *testing.T, p *process, s syscall.Signal) {
+func sendSignal(t *testing.T, p *process, s syscall.Signal) {
 	t.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil {
 		t.Fatal(err)
@@ -80,9 +80,9 @@ func clientsInEveryState(t *testing.T, addr string) map[string]*client.Conn {
 
 func expectClosed(t *testing.T, state string, c *client.Conn) {
 	t.Helper()
-	v, err := c.Read(limit)
+	v, err := c.Read(waitTimeout)
 	if err == nil && state == "blocked" && v.Kind == client.Error && strings.HasPrefix(string(v.Text), "UNBLOCKED") {
-		_, err = c.Read(limit)
+		_, err = c.Read(waitTimeout)
 	}
 	if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("%s: the connection was not closed: %s %v", state, v.Format(), err)
@@ -94,13 +94,13 @@ func expectClosed(t *testing.T, state string, c *client.Conn) {
 func TestStopsCleanlyUnderLoad(t *testing.T) {
 	p := launch(t, manyLoops, "--port", "0")
 	addr := p.addr(t)
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	started := make(chan struct{}, 8)
 	for i := range cap(started) {
 		c := dial(t, addr)
-		group.Go(func() {
+		wg.Go(func() {
 			for n := 0; ; n++ {
-				v, err := c.Do(limit, "INCR", "load"+strconv.Itoa(i))
+				v, err := c.Do(waitTimeout, "INCR", "load"+strconv.Itoa(i))
 				if err != nil {
 					if !endOfStream(err) {
 						t.Errorf("after %d replies: %v", n, err)
@@ -119,11 +119,11 @@ func TestStopsCleanlyUnderLoad(t *testing.T) {
 	for range cap(started) {
 		<-started
 	}
-	signal(t, p, syscall.SIGTERM)
+	sendSignal(t, p, syscall.SIGTERM)
 	if code := p.exitCode(t); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, p.stderr.String())
 	}
-	group.Wait()
+	wg.Wait()
 }
 
 // endOfStream tells a connection that was closed between replies from one that
@@ -134,7 +134,7 @@ func endOfStream(err error) bool {
 
 // expectRefusal runs troupe with what it must not accept: exit code 1, nothing on
 // standard output, and one line that names what is wrong; how troupe is used may follow.
-func expectRefusal(t *testing.T, env, args []string, mentions ...string) {
+func expectStartupError(t *testing.T, env, args []string, mentions ...string) {
 	t.Helper()
 	p := launch(t, env, args...)
 	code := p.exitCode(t)
@@ -151,15 +151,15 @@ func expectRefusal(t *testing.T, env, args []string, mentions ...string) {
 	}
 }
 
-func TestTakenPort(t *testing.T) {
+func TestPortInUse(t *testing.T) {
 	first := launch(t, nil, "--port", "0")
 	_, port, err := net.SplitHostPort(first.addr(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectRefusal(t, nil, []string{"--port", port}, port)
-	expectRefusal(t, nil, []string{"node", "--port", port}, port)
-	expectRefusal(t, []string{"TROUPE_PORT=" + port}, nil, port)
+	expectStartupError(t, nil, []string{"--port", port}, port)
+	expectStartupError(t, nil, []string{"node", "--port", port}, port)
+	expectStartupError(t, []string{"TROUPE_PORT=" + port}, nil, port)
 
 	c := dial(t, first.addr(t))
 	if got := do(t, c, "PING"); got != "+PONG" {
@@ -168,8 +168,8 @@ func TestTakenPort(t *testing.T) {
 }
 
 func TestNextFreePort(t *testing.T) {
-	const usual = 6379
-	takePort(t, usual)
+	const defaultPort = 6379
+	occupyPort(t, defaultPort)
 	p := launch(t, nil)
 	addr := p.addr(t)
 	_, text, err := net.SplitHostPort(addr)
@@ -177,17 +177,17 @@ func TestNextFreePort(t *testing.T) {
 		t.Fatal(err)
 	}
 	port, err := strconv.Atoi(text)
-	if err != nil || port <= usual || port > usual+100 {
-		t.Errorf("listens on port %s, where %d is taken", text, usual)
+	if err != nil || port <= defaultPort || port > defaultPort+100 {
+		t.Errorf("listens on port %s, where %d is taken", text, defaultPort)
 	}
 	eventually(t, "the node says which port was taken", func() bool {
-		return strings.Contains(p.stdout.String(), strconv.Itoa(usual))
+		return strings.Contains(p.stdout.String(), strconv.Itoa(defaultPort))
 	})
 	do(t, dial(t, addr), "PING")
 }
 
 func TestSettingsFromEnvironment(t *testing.T) {
-	free, _ := takePort(t, 0)
+	free, _ := occupyPort(t, 0)
 	p := launch(t, []string{"TROUPE_PORT=0", "TROUPE_SHARDS=3", "TROUPE_REQUIREPASS=secret", "TROUPE_MAXCLIENTS=7"})
 	c := dial(t, p.addr(t))
 	if got := do(t, c, "GET", "x"); !strings.Contains(got, "NOAUTH") {
@@ -246,15 +246,15 @@ func TestBadSettings(t *testing.T) {
 			if bad.flag != "port" {
 				args = append(args, "--port=0")
 			}
-			expectRefusal(t, nil, args, bad.value)
+			expectStartupError(t, nil, args, bad.value)
 			variable := "TROUPE_" + strings.ToUpper(strings.ReplaceAll(bad.flag, "-", "_"))
-			expectRefusal(t, []string{variable + "=" + bad.value}, args[1:], bad.value)
+			expectStartupError(t, []string{variable + "=" + bad.value}, args[1:], bad.value)
 		})
 	}
 	t.Run("arguments", func(t *testing.T) {
-		expectRefusal(t, nil, []string{"--nosuch"}, "--nosuch")
-		expectRefusal(t, nil, []string{"nosuch"}, "nosuch")
-		expectRefusal(t, nil, []string{"node", "extra"}, "extra")
-		expectRefusal(t, nil, []string{"--port"}, "--port")
+		expectStartupError(t, nil, []string{"--nosuch"}, "--nosuch")
+		expectStartupError(t, nil, []string{"nosuch"}, "nosuch")
+		expectStartupError(t, nil, []string{"node", "extra"}, "extra")
+		expectStartupError(t, nil, []string{"--port"}, "--port")
 	})
 }

@@ -58,7 +58,7 @@ type prometheus struct {
 }
 
 // scrapes starts a Prometheus that asks these pages each second.
-func scrapes(t *testing.T, pages ...string) *prometheus {
+func startPrometheus(t *testing.T, urls ...string) *prometheus {
 	t.Helper()
 	bin, err := exec.LookPath("prometheus")
 	if err != nil {
@@ -68,7 +68,7 @@ func scrapes(t *testing.T, pages ...string) *prometheus {
 		t.Skip(err)
 	}
 	dir, targets := t.TempDir(), []string{}
-	for _, p := range pages {
+	for _, p := range urls {
 		targets = append(targets, strconv.Quote(strings.TrimPrefix(p, "http://")))
 	}
 	config := fmt.Sprintf("global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]\nscrape_configs:\n- job_name: redis\n  static_configs:\n  - targets: [%s]\n", strings.Join(targets, ", "))
@@ -79,7 +79,7 @@ func scrapes(t *testing.T, pages ...string) *prometheus {
 	}
 	port := freePorts(t, 1)[0]
 	p := &prometheus{t, fmt.Sprintf("http://127.0.0.1:%d", port)}
-	process := begin(t, exec.Command(bin, "--config.file", file, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", fmt.Sprintf("127.0.0.1:%d", port)))
+	process := startProcess(t, exec.Command(bin, "--config.file", file, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", fmt.Sprintf("127.0.0.1:%d", port)))
 	t.Cleanup(func() { _ = process.cmd.Process.Kill(); <-process.done })
 	return p
 }
@@ -112,11 +112,11 @@ func (p *prometheus) query(expr string) []sample {
 func TestPrometheus(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	var pages []string
+	var urls []string
 	for _, n := range c.nodes {
-		pages = append(pages, n.page())
+		urls = append(urls, n.consoleURL())
 	}
-	p := scrapes(t, pages...)
+	p := startPrometheus(t, urls...)
 	cli := c.nodes[0].client(3)
 	go cli.BLPop(t.Context(), 0, "nothing")
 	load := func() {
@@ -140,7 +140,7 @@ func TestPrometheus(t *testing.T) {
 			}
 			return false
 		}
-		for end := time.Now().Add(limit); !found(); load() {
+		for end := time.Now().Add(waitTimeout); !found(); load() {
 			if time.Now().After(end) {
 				t.Errorf("no series with a value: %s", q)
 				break
@@ -159,19 +159,19 @@ func TestPrometheus(t *testing.T) {
 		}
 		return fmt.Sprintf("INFO has %d", want)
 	})
-	if v, err := client.Dial(c.nodes[1].slotsAddr(), limit); err == nil {
+	if v, err := client.Dial(c.nodes[1].clusterModeAddr(), waitTimeout); err == nil {
 		defer v.Close()
-		info, _ := v.Do(limit, "INFO", "keyspace")
-		own := p.query(fmt.Sprintf(`redis_db_keys{instance="%s"}`, strings.TrimPrefix(pages[1], "http://")))
+		info, _ := v.Do(waitTimeout, "INFO", "keyspace")
+		own := p.query(fmt.Sprintf(`redis_db_keys{instance="%s"}`, strings.TrimPrefix(urls[1], "http://")))
 		if len(own) != 1 || !strings.Contains(string(info.Text), fmt.Sprintf("keys=%.0f,", own[0].number())) {
 			t.Errorf("Prometheus has %v, INFO %s", own, info.Text)
 		}
 	}
-	ownDashboardAndRules(c, p)
+	checkDashboardAndRules(c, p)
 }
 
 // ownDashboardAndRules: each chart of `troupe metrics dashboard` has a series, and the rules hand on an alert of the cluster.
-func ownDashboardAndRules(c *cluster, p *prometheus) {
+func checkDashboardAndRules(c *cluster, p *prometheus) {
 	found := func(expr string) {
 		c.await(expr, func() string {
 			if len(p.query(expr)) == 0 {

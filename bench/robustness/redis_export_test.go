@@ -17,31 +17,31 @@ import (
 
 // TestReplicasFollowAnySequence: whatever clients send, a redis-server that follows three nodes has their keys, and so has a node
 // that follows a redis-server. Neither needs a second snapshot for that.
-func TestReplicasFollowAnySequence(t *testing.T) {
+func TestRedisReplicationRandomSequences(t *testing.T) {
 	t.Parallel()
 	var addrs []string
 	for _, n := range startCluster(t, 3, withDebug...).nodes {
 		addrs = append(addrs, n.addr())
 	}
-	source, out, in := startRedis(t).Addr, startRedis(t).Addr, startNode(t, withDebug...).Addr
-	replicate(t, out, addrs[0])
-	replicate(t, in, source)
-	id := infoField(t, out, "master_replid")
-	const few = 8
-	sequences.TestWith(t, source, addrs, few, func(seq sequences.Sequence) (after func()) {
+	source, downstream, importing := startRedis(t).Addr, startRedis(t).Addr, startNode(t, withDebug...).Addr
+	replicate(t, downstream, addrs[0])
+	replicate(t, importing, source)
+	id := infoField(t, downstream, "master_replid")
+	const defaultCount = 8
+	sequences.TestWith(t, source, addrs, defaultCount, func(seq sequences.Sequence) (after func()) {
 		for _, setting := range append([][2]string{{"hll-sparse-max-bytes", "3000"}}, seq.Setup...) {
 			if setting[0] == "hll-sparse-max-bytes" { // which decides the bytes of a value
-				must(t, out, "CONFIG", "SET", setting[0], setting[1])
-				must(t, in, "CONFIG", "SET", setting[0], setting[1])
+				must(t, downstream, "CONFIG", "SET", setting[0], setting[1])
+				must(t, importing, "CONFIG", "SET", setting[0], setting[1])
 			}
 		}
 		return func() {
-			awaitEqual(t, fmt.Sprint("out, seed ", seq.Seed), out, addrs[0])
-			awaitEqual(t, fmt.Sprint("in, seed ", seq.Seed), in, source)
-			troupeImport(t, in, 0, "are equal", "check")
+			awaitEqual(t, fmt.Sprint("out, seed ", seq.Seed), downstream, addrs[0])
+			awaitEqual(t, fmt.Sprint("in, seed ", seq.Seed), importing, source)
+			troupeImport(t, importing, 0, "are equal", "check")
 		}
 	})
-	if st := importStatus(t, in); st.Syncs != 1 || infoField(t, out, "master_replid") != id {
+	if st := importStatus(t, importing); st.Syncs != 1 || infoField(t, downstream, "master_replid") != id {
 		t.Errorf("a replica has synchronized again; the import: %+v", st)
 	}
 }
@@ -53,19 +53,19 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	c := startCluster(t, 3, withDebug...)
 	first, replica := c.nodes[0], startRedis(t)
 	fillLarge(t, first.addr())
-	stops := []func() int64{keepWriting(t, first.client(2), true), keepWriting(t, c.nodes[1].client(2), true)}
-	link := newFrailLink(t, first.addr())
+	stops := []func() int64{startWriters(t, first.client(2), true), startWriters(t, c.nodes[1].client(2), true)}
+	link := newFlakyProxy(t, first.addr())
 	replicate(t, replica.Addr, link.addr)
 	reader := dial(t, replica.Addr)
 	auditUntil := func(line string, n int) {
-		patiently(t, line, func() bool {
-			audit(t, reader)
+		eventuallySlow(t, line, func() bool {
+			checkBalances(t, reader)
 			return strings.Count(replica.Log(), line) >= n
 		})
 	}
-	link.mean.Store(8_000)
+	link.meanBytes.Store(8_000)
 	auditUntil("Successful partial resynchronization", 5)
-	link.mean.Store(0)
+	link.meanBytes.Store(0)
 
 	dir := t.TempDir()
 	if out, err := exec.Command("redis-cli", "-u", "redis://"+c.nodes[2].addr(), "--rdb", filepath.Join(dir, "dump.rdb")).CombinedOutput(); err != nil {
@@ -73,28 +73,28 @@ func TestRedisReplicatesCluster(t *testing.T) {
 	}
 	loaded := startRedis(t, "--dir", dir).Addr
 	awaitField(t, loaded, "loading", "0")
-	if audit(t, dial(t, loaded)); string(must(t, loaded, "SCARD", "{l}set").Text) != "17000" {
+	if checkBalances(t, dial(t, loaded)); string(must(t, loaded, "SCARD", "{l}set").Text) != "17000" {
 		t.Error("the file lacks keys")
 	}
 	for _, line := range []string{"SUNIONSTORE a {l}set set0", "ZUNIONSTORE b 1 {l}zset", "SORT {l}list ALPHA STORE c", "RENAME {l}hash d", "FUNCTION FLUSH"} {
-		first.order(strings.Fields(line)...)
+		first.mustDo(strings.Fields(line)...)
 	}
 	for _, stop := range stops {
 		stop()
 	}
 	awaitEqual(t, "after broken links", replica.Addr, first.addr())
-	first.order("DEL", "a", "b", "c", "d", "{l}set", "{l}zset", "{l}list", "{l}stream")
+	first.mustDo("DEL", "a", "b", "c", "d", "{l}set", "{l}zset", "{l}list", "{l}stream")
 
-	stop := keepWriting(t, first.client(2), true)
+	stop := startWriters(t, first.client(2), true)
 	const synced = "sync: Finished with success"
-	view, to := first.view(), c.nodes[1]
+	view, to := first.mustStatus(), c.nodes[1]
 	if view.Shards[0].Primary == memberOf(view, to.name).Number {
 		to = first
 	}
-	first.order("TROUPE", "MOVE", "0", to.name)
+	first.mustDo("TROUPE", "MOVE", "0", to.name)
 	auditUntil(synced, 2)
 	c.await("copies of all shards", func() string {
-		if len(first.view().Moves) > 0 || infoField(t, first.addr(), "troupe_replicas_in_sync") != "2" {
+		if len(first.mustStatus().Moves) > 0 || infoField(t, first.addr(), "troupe_replicas_in_sync") != "2" {
 			return "not yet"
 		}
 		return ""
@@ -107,7 +107,7 @@ func TestRedisReplicatesCluster(t *testing.T) {
 }
 
 // TestPropagatesAsRedis: the replication stream has the commands that a redis-server's has.
-func TestPropagatesAsRedis(t *testing.T) {
+func TestPropagationMatchesRedis(t *testing.T) {
 	t.Parallel()
 	const script = `SET a 1 GET|SET a 2 NX|SET b 1 EXAT 4000000000|SET b 2 KEEPTTL|GETEX b PERSIST|EXPIREAT b 4000000000 NX|EXPIREAT b 4000000000|EXPIRE b -1
 		GETSET a 3|INCRBYFLOAT a 0.5|GETDEL a|HINCRBYFLOAT h f 1.5|MSET a 1 b 2 c 3|DEL a b|DEL a|SADD s x|SADD s x|SPOP s
@@ -122,7 +122,7 @@ func TestPropagatesAsRedis(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer socket.Close()
-		_ = socket.SetDeadline(time.Now().Add(limit))
+		_ = socket.SetDeadline(time.Now().Add(waitTimeout))
 		fmt.Fprint(socket, "SYNC\r\n")
 		in, size := bufio.NewReader(socket), 0
 		_, _ = in.ReadString('$')
@@ -163,7 +163,7 @@ func TestWaitCountsRedisReplica(t *testing.T) {
 		}
 	}
 	must(t, node, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
-	patiently(t, "evictions", func() bool { return string(must(t, replica, "DBSIZE").Text) == "0" })
+	eventuallySlow(t, "evictions", func() bool { return string(must(t, replica, "DBSIZE").Text) == "0" })
 	if now := infoField(t, replica, "master_replid"); now != id {
 		t.Errorf("the replica follows the stream %s, not %s", now, id)
 	}
@@ -185,8 +185,8 @@ func TestRedisCliAsReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cli.Wait() }) // it is killed
-	patiently(t, "a change", func() bool {
-		n.order("SET", "k", "v")
+	eventuallySlow(t, "a change", func() bool {
+		n.mustDo("SET", "k", "v")
 		out, _ := os.ReadFile(file.Name())
 		return strings.Contains(strings.ToLower(string(out)), `"set","k","v"`)
 	})

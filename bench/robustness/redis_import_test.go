@@ -20,17 +20,17 @@ import (
 )
 
 // troupeImport runs `troupe import` for a node, and expects an exit code and a text in what it says.
-func troupeImport(t *testing.T, addr string, code int, says string, args ...string) (text string) {
+func troupeImport(t *testing.T, addr string, code int, wantText string, args ...string) (text string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(addr)
 	p := launch(t, nil, slices.Concat([]string{"import"}, args, []string{"--host", host, "--port", port})...)
 	select {
 	case <-p.done:
-	case <-time.After(syncLimit):
+	case <-time.After(syncTimeout):
 	}
 	got := p.exitCode(t)
-	if text = p.stdout.String() + p.stderr.String(); got != code || !strings.Contains(strings.Join(strings.Fields(text), " "), says) {
-		t.Fatalf("troupe import %v ends with %d, expected %d and %q:\n%s", args, got, code, says, text)
+	if text = p.stdout.String() + p.stderr.String(); got != code || !strings.Contains(strings.Join(strings.Fields(text), " "), wantText) {
+		t.Fatalf("troupe import %v ends with %d, expected %d and %q:\n%s", args, got, code, wantText, text)
 	}
 	return text
 }
@@ -46,7 +46,7 @@ func importStatus(t *testing.T, addr string) (st upstream.Status) {
 // awaitSync waits until an import follows, after it has copied all keys so often or more.
 func awaitSync(t *testing.T, addr string, syncs int) {
 	t.Helper()
-	patiently(t, "an import that follows", func() bool {
+	eventuallySlow(t, "an import that follows", func() bool {
 		st := importStatus(t, addr)
 		return st.Phase == upstream.Following && st.Syncs >= syncs
 	})
@@ -66,8 +66,8 @@ func TestImport(t *testing.T) {
 	first, other := nodes[0].addr(), nodes[1].addr()
 	source := startRedis(t, "--repl-backlog-size", "64mb", "--user", "mover", "on", ">secret", "~*", "+@all").Addr
 	fillLarge(t, source)
-	stop := keepWriting(t, redis.NewClient(&redis.Options{Addr: source, MaxRetries: -1, ReadTimeout: limit}), true)
-	link := newFrailLink(t, source)
+	stop := startWriters(t, redis.NewClient(&redis.Options{Addr: source, MaxRetries: -1, ReadTimeout: waitTimeout}), true)
+	link := newFlakyProxy(t, source)
 	from := "redis://mover:secret@" + link.addr
 	must(t, first, "SET", "old", "1")
 	blocked := dial(t, other)
@@ -75,7 +75,7 @@ func TestImport(t *testing.T) {
 	troupeImport(t, first, 1, "WRONGPASS", "redis://mover:wrong@"+source)
 	troupeImport(t, first, 1, "--yes", from)
 	troupeImport(t, first, 0, "follows each change", from, "--yes")
-	if v, err := blocked.Read(limit); v.Kind != client.Error {
+	if v, err := blocked.Read(waitTimeout); v.Kind != client.Error {
 		t.Errorf("a client that was blocked gets %s %v", v.Format(), err)
 	}
 	for _, key := range accounts {
@@ -84,16 +84,16 @@ func TestImport(t *testing.T) {
 	}
 	expectReply(t, other, "connected", "ROLE")
 
-	link.mean.Store(8_000)
+	link.meanBytes.Store(8_000)
 	reader := dial(t, other)
-	patiently(t, "links that go on", func() bool {
-		audit(t, reader)
+	eventuallySlow(t, "links that go on", func() bool {
+		checkBalances(t, reader)
 		return importStatus(t, other).Resumes >= 10
 	})
-	link.mean.Store(0)
+	link.meanBytes.Store(0)
 	writer := dial(t, source)
 	do(t, writer, "SET", "mended", "1")
-	patiently(t, "a link that lasts", func() bool { return strings.Contains(do(t, writer, "WAIT", "1", "500"), "1") })
+	eventuallySlow(t, "a link that lasts", func() bool { return strings.Contains(do(t, writer, "WAIT", "1", "500"), "1") })
 	awaitSync(t, other, 1)
 	troupeImport(t, other, 0, "are equal", "check")
 	troupeImport(t, first, 0, "pause of writes", "switch")
@@ -103,13 +103,13 @@ func TestImport(t *testing.T) {
 	}
 	awaitEqual(t, "after the switch", other, source)
 	for _, n := range nodes {
-		n.order("INCR", "counter")
+		n.mustDo("INCR", "counter")
 	}
 }
 
 // TestImportNeverDiffersSilently: a check finds each kind of difference, a stream that is lost is replaced by a snapshot, and a
 // command that fails ends the import.
-func TestImportNeverDiffersSilently(t *testing.T) {
+func TestImportDetectsDivergence(t *testing.T) {
 	t.Parallel()
 	node := target.Start(t, target.Options{Args: withDebug, Env: cleanEnv()}).Addr
 	source := startRedis(t, "--repl-diskless-sync", "no").Addr
@@ -132,7 +132,7 @@ func TestImportNeverDiffersSilently(t *testing.T) {
 
 	run(node, "SET l text")
 	run(source, "RPUSH l c")
-	patiently(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
+	eventuallySlow(t, "a failed import", func() bool { return importStatus(t, node).Phase == upstream.Failed })
 	troupeImport(t, node, 1, `"RPUSH l" has failed here: WRONGTYPE`, "status")
 	troupeImport(t, node, 1, "does not follow", "switch")
 	awaitField(t, node, "master_link_status", "down")
@@ -149,21 +149,21 @@ func TestImportingNodeDies(t *testing.T) {
 		n.dir = t.TempDir()
 	}
 	c.start(c.nodes...)
-	c.settle(c.nodes...)
-	source, other, dies := startRedis(t).Addr, c.nodes[0].addr(), c.nodes[2]
+	c.awaitBalanced(c.nodes...)
+	source, other, victim := startRedis(t).Addr, c.nodes[0].addr(), c.nodes[2]
 	must(t, source, "SET", "k", "1")
-	replicate(t, dies.addr(), source)
+	replicate(t, victim.addr(), source)
 	awaitField(t, other, "master_link_status", "up")
 	awaitField(t, other, "troupe_replicas_in_sync", "2")
-	dies.kill()
+	victim.kill()
 	awaitField(t, other, "master_link_status", "down")
 	troupeImport(t, other, 1, "stands still", "status")
 	troupeImport(t, other, 0, "takes writes", "stop")
 	writer := dial(t, other)
-	patiently(t, "a write", func() bool { return strings.Contains(do(t, writer, "SET", "k", "2"), "OK") })
-	c.start(dies)
-	c.settle(c.nodes...)
-	expectReply(t, dies.addr(), "master", "ROLE")
+	eventuallySlow(t, "a write", func() bool { return strings.Contains(do(t, writer, "SET", "k", "2"), "OK") })
+	c.start(victim)
+	c.awaitBalanced(c.nodes...)
+	expectReply(t, victim.addr(), "master", "ROLE")
 	expectReply(t, other, `"2"`, "GET", "k")
 }
 
@@ -185,24 +185,24 @@ func TestImportRedisCluster(t *testing.T) {
 	node := startNode(t, withDebug...).Addr
 	for _, addr := range masters {
 		c := dial(t, addr)
-		patiently(t, "a Redis Cluster", func() bool {
-			v, _ := c.Do(limit, "CLUSTER", "INFO")
+		eventuallySlow(t, "a Redis Cluster", func() bool {
+			v, _ := c.Do(waitTimeout, "CLUSTER", "INFO")
 			return bytes.Contains(v.Text, []byte("cluster_state:ok"))
 		})
 	}
-	stop := keepWriting(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: masters, ReadTimeout: limit}), false)
-	const key, in = "b", "3300" // of the first master
+	stop := startWriters(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: masters, ReadTimeout: waitTimeout}), false)
+	const key, keySlot = "b", "3300" // of the first master
 	must(t, masters[0], "SET", key, "moves")
 	troupeImport(t, node, 0, "with 3 masters", "redis://"+masters[1])
 	must(t, masters[2], "CLIENT", "KILL", "TYPE", "replica")
-	patiently(t, "a link that goes on", func() bool { return importStatus(t, node).Resumes > 0 })
+	eventuallySlow(t, "a link that goes on", func() bool { return importStatus(t, node).Resumes > 0 })
 
 	host, port, _ := net.SplitHostPort(masters[2])
-	must(t, masters[2], "CLUSTER", "SETSLOT", in, "IMPORTING", ids[0])
-	must(t, masters[0], "CLUSTER", "SETSLOT", in, "MIGRATING", ids[2])
+	must(t, masters[2], "CLUSTER", "SETSLOT", keySlot, "IMPORTING", ids[0])
+	must(t, masters[0], "CLUSTER", "SETSLOT", keySlot, "MIGRATING", ids[2])
 	must(t, masters[0], "MIGRATE", host, port, key, "0", "30000")
 	for _, addr := range slices.Backward(masters) {
-		must(t, addr, "CLUSTER", "SETSLOT", in, "NODE", ids[2])
+		must(t, addr, "CLUSTER", "SETSLOT", keySlot, "NODE", ids[2])
 	}
 	awaitSync(t, node, 2)
 	troupeImport(t, node, 0, "are equal", "check")
@@ -220,7 +220,7 @@ func TestImportFiles(t *testing.T) {
 	must(t, source, "XGROUP", "CREATE", "empty", "g", "0", "MKSTREAM")
 	for _, preamble := range []string{"yes", "no"} {
 		must(t, source, "CONFIG", "SET", "aof-use-rdb-preamble", preamble)
-		stop := keepWriting(t, redis.NewClient(&redis.Options{Addr: source, DB: 3, ReadTimeout: limit}), true)
+		stop := startWriters(t, redis.NewClient(&redis.Options{Addr: source, DB: 3, ReadTimeout: waitTimeout}), true)
 		must(t, source, "BGREWRITEAOF")
 		awaitField(t, source, "aof_rewrite_in_progress", "0")
 		stop()
@@ -233,11 +233,11 @@ func TestImportFiles(t *testing.T) {
 	awaitEqual(t, "an RDB file", node, source)
 
 	whole, _ := os.ReadFile(file)
-	try := func(content []byte, code int, says string) {
+	try := func(content []byte, code int, wantText string) {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		troupeImport(t, node, code, says, file, "--yes")
+		troupeImport(t, node, code, wantText, file, "--yes")
 	}
 	aof := func(lines string) (b []byte) {
 		for line := range bytes.SplitSeq([]byte(lines), []byte("|")) {

@@ -25,12 +25,12 @@ import (
 var withDebug = []string{"--enable-debug-command", "yes"}
 
 // syncLimit is how long these tests wait: many processes have to take their turns, also on a busy machine.
-const syncLimit = 4 * time.Minute
+const syncTimeout = 4 * time.Minute
 
 // patiently is eventually for what may take a whole synchronization.
-func patiently(t *testing.T, what string, ok func() bool) {
+func eventuallySlow(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(syncLimit); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(syncTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("never came: %s", what)
 		}
@@ -47,7 +47,7 @@ func must(t testing.TB, addr string, args ...string) client.Value {
 	t.Helper()
 	c := dial(t, addr)
 	defer c.Close()
-	v, err := c.Do(patience, args...)
+	v, err := c.Do(clusterTimeout, args...)
 	if err != nil || v.Kind == client.Error {
 		t.Fatalf("%.200q at %s: %s %v", args, addr, v.Format(), err)
 	}
@@ -64,7 +64,7 @@ func replicate(t *testing.T, replica, master string) {
 
 func awaitField(t *testing.T, addr, field, value string) {
 	t.Helper()
-	patiently(t, field+":"+value, func() bool {
+	eventuallySlow(t, field+":"+value, func() bool {
 		time.Sleep(10 * time.Millisecond)
 		return infoField(t, addr, field) == value
 	})
@@ -76,19 +76,19 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 	all := map[string]string{}
 	for _, addr := range addrs {
 		c := dial(t, addr)
-		used, _ := c.Do(limit, "INFO", "keyspace")
+		used, _ := c.Do(waitTimeout, "INFO", "keyspace")
 		for _, line := range strings.Split(string(used.Text), "\ndb")[1:] {
 			db, _, _ := strings.Cut(line, ":")
 			do(t, c, "SELECT", db)
-			keys, _ := c.Do(limit, "KEYS", "*")
+			keys, _ := c.Do(waitTimeout, "KEYS", "*")
 			for _, key := range keys.Elems {
 				k := string(key.Text)
-				about := do(t, c, "DEBUG", "DIGEST-VALUE", k) + do(t, c, "PEXPIRETIME", k)
-				groups, _ := c.Do(limit, "XINFO", "GROUPS", k)
+				info := do(t, c, "DEBUG", "DIGEST-VALUE", k) + do(t, c, "PEXPIRETIME", k)
+				groups, _ := c.Do(waitTimeout, "XINFO", "GROUPS", k)
 				for _, g := range groups.Elems { // without entries-read and lag, which Redis does not replicate
-					about += g.Elems[7].Format() + do(t, c, "XPENDING", k, string(g.Elems[1].Text))
+					info += g.Elems[7].Format() + do(t, c, "XPENDING", k, string(g.Elems[1].Text))
 				}
-				all[fmt.Sprintf("%s %q", db, k)] = about
+				all[fmt.Sprintf("%s %q", db, k)] = info
 			}
 		}
 		all["libraries"] = do(t, c, "FUNCTION", "LIST", "WITHCODE")
@@ -100,14 +100,14 @@ func contents(t *testing.T, addrs ...string) map[string]string {
 // awaitEqual waits until a replica has what its masters have.
 func awaitEqual(t *testing.T, what, replica string, masters ...string) {
 	t.Helper()
-	for end := time.Now().Add(syncLimit); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(syncTimeout); ; time.Sleep(20 * time.Millisecond) {
 		want, got := contents(t, masters...), contents(t, replica)
 		if maps.Equal(want, got) {
 			return
 		}
 		if time.Now().After(end) {
-			for key, about := range want {
-				if got[key] == about {
+			for key, info := range want {
+				if got[key] == info {
 					delete(want, key)
 					delete(got, key)
 				}
@@ -136,14 +136,14 @@ var accounts = spreadKeys("account", 8, 16)
 
 // keepWriting writes through a client until stop is called, and does not mind errors. With transfers it also moves amounts between
 // accounts. stop returns how many increments of the key "counter" were acknowledged.
-func keepWriting(t *testing.T, c redis.UniversalClient, transfers bool) (stop func() int64) {
+func startWriters(t *testing.T, c redis.UniversalClient, transfers bool) (stop func() int64) {
 	var counted atomic.Int64
-	var ended atomic.Bool
+	var stopped atomic.Bool
 	var writers sync.WaitGroup
 	ctx := context.Background()
 	for range 2 {
 		writers.Go(func() {
-			for ; !ended.Load(); time.Sleep(5 * time.Millisecond) {
+			for ; !stopped.Load(); time.Sleep(5 * time.Millisecond) {
 				p, k := c.Pipeline(), strconv.Itoa(rand.IntN(8))
 				count := p.Incr(ctx, "counter")
 				p.RPush(ctx, "list"+k, rand.Int())
@@ -167,20 +167,20 @@ func keepWriting(t *testing.T, c redis.UniversalClient, transfers bool) (stop fu
 		})
 	}
 	stop = func() int64 {
-		ended.Store(true)
+		stopped.Store(true)
 		writers.Wait()
 		c.Close()
 		return counted.Load()
 	}
 	t.Cleanup(func() { stop() })
-	patiently(t, "a write", func() bool { return counted.Load() > 5 })
+	eventuallySlow(t, "a write", func() bool { return counted.Load() > 5 })
 	return stop
 }
 
 // audit fails the test if the accounts at a server do not add up.
-func audit(t *testing.T, c *client.Conn) {
+func checkBalances(t *testing.T, c *client.Conn) {
 	t.Helper()
-	v, err := c.Do(limit, append([]string{"MGET"}, accounts...)...)
+	v, err := c.Do(waitTimeout, append([]string{"MGET"}, accounts...)...)
 	sum := 0
 	for _, e := range v.Elems {
 		n, _ := strconv.Atoi(string(e.Text))
@@ -192,42 +192,42 @@ func audit(t *testing.T, c *client.Conn) {
 }
 
 // frailLink is a way to a server whose connections break after a random number of the server's bytes.
-type frailLink struct {
-	addr string
-	mean atomic.Int64 // of that number; 0: they do not break
+type flakyProxy struct {
+	addr      string
+	meanBytes atomic.Int64 // of that number; 0: they do not break
 }
 
-func newFrailLink(t *testing.T, to string) *frailLink {
+func newFlakyProxy(t *testing.T, to string) *flakyProxy {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	f := &frailLink{addr: l.Addr().String()}
+	f := &flakyProxy{addr: l.Addr().String()}
 	go func() {
-		for near, err := l.Accept(); err == nil; near, err = l.Accept() {
-			go f.carry(near, to)
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go f.forward(conn, to)
 		}
 	}()
 	return f
 }
 
-func (f *frailLink) carry(near net.Conn, to string) {
-	defer near.Close()
-	far, err := net.Dial("tcp", to)
+func (f *flakyProxy) forward(client net.Conn, to string) {
+	defer client.Close()
+	server, err := net.Dial("tcp", to)
 	if err != nil {
 		return
 	}
 	go func() {
-		_, _ = io.Copy(far, near)
-		far.Close()
+		_, _ = io.Copy(server, client)
+		server.Close()
 	}()
 	for b := make([]byte, 16<<10); err == nil; {
 		var n int
-		n, err = far.Read(b)
-		if mean := int(f.mean.Load()); mean > 0 && rand.IntN(mean) < n {
+		n, err = server.Read(b)
+		if mean := int(f.meanBytes.Load()); mean > 0 && rand.IntN(mean) < n {
 			n, err = rand.IntN(n), io.EOF
 		}
-		_, _ = near.Write(b[:n])
+		_, _ = client.Write(b[:n])
 	}
 }

@@ -24,7 +24,7 @@ func TestImportSpeed(t *testing.T) {
 		t.Skip("a measurement: give -import.keys")
 	}
 	source := startRedis(t, "--client-output-buffer-limit", "replica 1gb 0 0").Addr
-	if _, err := dial(t, source).Do(syncLimit, "DEBUG", "POPULATE", fmt.Sprint(*importKeys), "key", "32"); err != nil {
+	if _, err := dial(t, source).Do(syncTimeout, "DEBUG", "POPULATE", fmt.Sprint(*importKeys), "key", "32"); err != nil {
 		t.Fatal(err)
 	}
 	nodes := startCluster(t, *importNodes).nodes
@@ -32,12 +32,12 @@ func TestImportSpeed(t *testing.T) {
 	for _, n := range nodes {
 		addrs = append(addrs, n.addr())
 	}
-	written, began := make(chan int, 1), time.Now()
+	written, start := make(chan int, 1), time.Now()
 	go func(c *client.Conn) { written <- writeSteadily(c) }(dial(t, source))
 	measure := func(what string, addrs []string, work func()) {
-		began, cpu := time.Now(), cpuSeconds(t, addrs)
+		start, cpu := time.Now(), cpuSeconds(t, addrs)
 		work()
-		t.Logf("%s: %.1f s, CPU %.1f s", what, time.Since(began).Seconds(), cpuSeconds(t, addrs)-cpu)
+		t.Logf("%s: %.1f s, CPU %.1f s", what, time.Since(start).Seconds(), cpuSeconds(t, addrs)-cpu)
 	}
 	replica := startRedis(t)
 	measure("redis-server syncs", []string{replica.Addr}, func() { replicate(t, replica.Addr, source) })
@@ -46,23 +46,23 @@ func TestImportSpeed(t *testing.T) {
 	measure("the check", addrs, func() { troupeImport(t, addrs[0], 0, "are equal", "check") })
 	t.Log(troupeImport(t, addrs[0], 0, "Switched", "switch"))
 	n := <-written
-	t.Logf("%.0f writes a second", float64(n*steadyBatch)/time.Since(began).Seconds())
+	t.Logf("%.0f writes a second", float64(n*steadyBatch)/time.Since(start).Seconds())
 	expectReply(t, addrs[0], fmt.Sprintf(`"%d"`, n), "GET", "batches")
 }
 
-const steadyBatch, steadyEvery = 100, 5 * time.Millisecond
+const steadyBatch, steadyInterval = 100, 5 * time.Millisecond
 
 // writeSteadily writes batches until one is refused, and returns how many were not.
 func writeSteadily(c *client.Conn) (batches int) {
-	for began := time.Now(); ; batches++ {
-		time.Sleep(time.Until(began.Add(time.Duration(batches) * steadyEvery)))
+	for start := time.Now(); ; batches++ {
+		time.Sleep(time.Until(start.Add(time.Duration(batches) * steadyInterval)))
 		var text []byte
 		for range steadyBatch - 1 {
 			text = fmt.Appendf(text, "SET key:%d %032d\r\n", rand.IntN(*importKeys), batches)
 		}
 		_ = c.SendRaw(append(text, "INCR batches\r\n"...)) // else no reply comes
 		for range steadyBatch {
-			if v, err := c.Read(syncLimit); err != nil || v.Kind == client.Error {
+			if v, err := c.Read(syncTimeout); err != nil || v.Kind == client.Error {
 				return batches
 			}
 		}

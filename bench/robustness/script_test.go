@@ -24,18 +24,18 @@ var npmPackages = []string{"ioredis@5.9.2", "socket.io@4.8.4", "@socket.io/redis
 
 // npmFolder is where the packages are installed, by the first test that needs them.
 // TestMain removes it.
-var npmFolder struct {
+var npmDir struct {
 	once sync.Once
 	path string
 	err  error
 }
 
 func installPackages() {
-	f := &npmFolder
+	f := &npmDir
 	if f.path, f.err = os.MkdirTemp("", "troupe-npm-"); f.err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 4*limit)
+	ctx, cancel := context.WithTimeout(context.Background(), 4*waitTimeout)
 	defer cancel()
 	args := append([]string{"install", "--prefer-offline", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", f.path}, npmPackages...)
 	if out, err := exec.CommandContext(ctx, "npm", args...).CombinedOutput(); err != nil {
@@ -44,13 +44,13 @@ func installPackages() {
 }
 
 // modules is what scripts for Python import besides the client redis-py.
-var modules = map[string]string{"queues_rq.py": "rq"}
+var pythonModules = map[string]string{"queues_rq.py": "rq"}
 
 // python returns a Python that has the client redis-py and what else the script needs: the
 // user's own, or Debian's.
-func python(script string) (string, error) {
+func findPython(script string) (string, error) {
 	needs := "redis.cluster"
-	if more := modules[script]; more != "" {
+	if more := pythonModules[script]; more != "" {
 		needs += ", " + more
 	}
 	var all error
@@ -68,24 +68,24 @@ func python(script string) (string, error) {
 func interpreter(script string) (bin, path string, err error) {
 	path = filepath.Join("testdata", script)
 	if strings.HasSuffix(script, ".py") {
-		bin, err = python(script)
+		bin, err = findPython(script)
 		return bin, path, err
 	}
-	npmFolder.once.Do(installPackages)
-	if npmFolder.err != nil {
-		return "", "", npmFolder.err
+	npmDir.once.Do(installPackages)
+	if npmDir.err != nil {
+		return "", "", npmDir.err
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return "", "", err
 	}
-	path = filepath.Join(npmFolder.path, script) // beside its packages
+	path = filepath.Join(npmDir.path, script) // beside its packages
 	return "node", path, os.WriteFile(path, text, 0o600)
 }
 
 // run runs a script of testdata, for node or Python, against the server at addr and to
 // its end. Without its client the test is skipped, or fails where clients are required.
-func run(t *testing.T, script, addr string, args ...string) {
+func runClientScript(t *testing.T, script, addr string, args ...string) {
 	t.Helper()
 	bin, path, err := interpreter(script)
 	if err != nil {
@@ -109,17 +109,17 @@ func run(t *testing.T, script, addr string, args ...string) {
 // TestIORedis: commands, pipelines, transactions, scripts, scans, subscriptions and
 // blocking through ioredis.
 func TestIORedis(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) { run(t, "ioredis.js", addr) })
+	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "ioredis.js", addr) })
 }
 
 // TestNodeRedisCaches: this client keeps copies of what it reads.
-func TestNodeRedisCaches(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) { run(t, "node-redis-cache.js", addr) })
+func TestNodeRedisClientSideCaching(t *testing.T) {
+	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "node-redis-cache.js", addr) })
 }
 
 // TestNodeRedis: pipelines and transactions with scripts through node-redis.
 func TestNodeRedis(t *testing.T) {
-	onBoth(t, func(t *testing.T, addr string) { run(t, "node-redis.js", addr) })
+	onRedisAndTroupe(t, func(t *testing.T, addr string) { runClientScript(t, "node-redis.js", addr) })
 }
 
 // TestJobQueues: queues of jobs work with everybody at another node, and with keys that lie
@@ -132,9 +132,9 @@ func TestJobQueues(t *testing.T) {
 	for _, script := range []string{"bullmq.js", "queues_rq.py"} {
 		name, _, _ := strings.Cut(script, ".")
 		t.Run(name, func(t *testing.T) {
-			t.Run("redis", func(t *testing.T) { run(t, script, oracle) })
+			t.Run("redis", func(t *testing.T) { runClientScript(t, script, oracle) })
 			t.Run("troupe", func(t *testing.T) {
-				run(t, script, cl.nodes[0].addr(), strconv.Itoa(cl.nodes[1].port), strconv.Itoa(cl.nodes[2].port))
+				runClientScript(t, script, cl.nodes[0].addr(), strconv.Itoa(cl.nodes[1].port), strconv.Itoa(cl.nodes[2].port))
 			})
 		})
 	}

@@ -13,14 +13,14 @@ import (
 // TestSentinelClients: clients that are made for Sentinel find a node, and another one when that is killed.
 func TestSentinelClients(t *testing.T) {
 	t.Parallel()
-	c, ctx := copied(t, 3), testContext(t)
+	c, ctx := startReplicated(t, 3), testContext(t)
 	for _, script := range []string{"sentinel.py", "sentinel.js"} {
-		t.Run(script, func(t *testing.T) { run(t, script, c.nodes[1].addr()) })
+		t.Run(script, func(t *testing.T) { runClientScript(t, script, c.nodes[1].addr()) })
 	}
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "any", SentinelAddrs: []string{c.nodes[0].addr()}, ReadTimeout: limit})
+	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "any", SentinelAddrs: []string{c.nodes[0].addr()}, ReadTimeout: waitTimeout})
 	defer client.Close()
 	eventually(t, "a write", func() bool { return client.Set(ctx, "k", "v", 0).Err() == nil })
-	c.inSync(c.nodes...)
+	c.awaitInSync(c.nodes...)
 	c.nodes[0].kill()
 	eventually(t, "the key, from a node that the client was not given", func() bool { return client.Get(ctx, "k").Val() == "v" })
 }
@@ -30,7 +30,7 @@ func TestAnnouncedAddresses(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2, "--cluster-announce-ip", "192.0.2.1", "--cluster-announce-hostname", "db.example",
 		"--cluster-announce-port", "7001", "--replica-announce-port", "7002")
-	plain, slots := dial(t, c.nodes[0].addr()), dial(t, c.nodes[0].slotsAddr())
+	plain, slots := dial(t, c.nodes[0].addr()), dial(t, c.nodes[0].clusterModeAddr())
 	expect := func(got, want string) {
 		t.Helper()
 		if got = strings.Join(strings.Fields(got), " "); !strings.Contains(got, want) || strings.Contains(got, "127.0.0.") {
@@ -45,7 +45,7 @@ func TestAnnouncedAddresses(t *testing.T) {
 	expect(do(t, slots, "CLUSTER", "SHARDS"), `"endpoint" "db.example"`)
 }
 
-func TestBrowserAtTheClientsPort(t *testing.T) {
+func TestBrowserOnClientPort(t *testing.T) {
 	t.Parallel()
 	page := fmt.Sprint(freePorts(t, 1)[0])
 	req, err := http.NewRequestWithContext(testContext(t), "GET", "http://"+startNode(t, "--console-port", page).Addr, nil)
@@ -53,12 +53,12 @@ func TestBrowserAtTheClientsPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	req.Header.Set("Accept", "text/html,*/*")
-	answer, err := http.DefaultClient.Do(req)
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	if text, err := io.ReadAll(answer.Body); !strings.Contains(string(text), "http://127.0.0.1:"+page) {
+	defer resp.Body.Close()
+	if text, err := io.ReadAll(resp.Body); !strings.Contains(string(text), "http://127.0.0.1:"+page) {
 		t.Errorf("it shows %q, %v", text, err)
 	}
 }

@@ -23,29 +23,29 @@ func compareSorts(t *testing.T, oracle, addr string, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	var servers [2]*client.Conn
 	for i, a := range []string{oracle, addr} {
-		c, err := client.Dial(a, limit)
+		c, err := client.Dial(a, waitTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
 		servers[i] = c
 	}
-	both := func(words ...string) {
+	both := func(args ...string) {
 		t.Helper()
-		want, got := do(t, servers[0], words...), do(t, servers[1], words...)
+		want, got := do(t, servers[0], args...), do(t, servers[1], args...)
 		if got != want {
-			if len(words) > 20 {
-				words = words[:20]
+			if len(args) > 20 {
+				args = args[:20]
 			}
-			t.Fatalf("-seed %d: %s\n got %.2000s\nwant %.2000s", seed, strings.Join(words, " "), got, want)
+			t.Fatalf("-seed %d: %s\n got %.2000s\nwant %.2000s", seed, strings.Join(args, " "), got, want)
 		}
 	}
 	both("FLUSHALL")
-	fillSorted(rng, both, "", 1+rng.IntN(300))
+	populateSortData(rng, both, "", 1+rng.IntN(300))
 	for range sortSteps {
 		both(randomSort(rng, "")...)
 	}
-	fillSorted(rng, both, "long", sortLong)
+	populateSortData(rng, both, "long", sortLong)
 	for range 4 {
 		both(randomSort(rng, "long")...)
 	}
@@ -56,12 +56,12 @@ func compareSorts(t *testing.T, oracle, addr string, seed uint64) {
 // fillSorted makes a list, a set and a sorted set of n numbers, and what BY and GET find
 // of most of them; the texts t_* are there for all, and different, as redis-server leaves
 // open which of two equal ones comes first.
-func fillSorted(rng *rand.Rand, both func(...string), name string, n int) {
-	const most = 1000 // elements a command
-	for from := 0; from < n; from += most {
+func populateSortData(rng *rand.Rand, both func(...string), name string, n int) {
+	const limit = 1000 // elements a command
+	for from := 0; from < n; from += limit {
 		list, set, zset := []string{"RPUSH", "l" + name}, []string{"SADD", "s" + name}, []string{"ZADD", "z" + name}
 		texts := []string{"MSET"}
-		for i := from; i < min(from+most, n); i++ {
+		for i := from; i < min(from+limit, n); i++ {
 			e := strconv.Itoa(i * 7919 % n)
 			list, set = append(list, e, strconv.Itoa(rng.IntN(n))), append(set, e)
 			zset = append(zset, fmt.Sprintf("%.2f", rng.Float64()*100), e)
@@ -69,7 +69,7 @@ func fillSorted(rng *rand.Rand, both func(...string), name string, n int) {
 			if rng.IntN(4) > 0 {
 				texts = append(texts, "w_"+e, fmt.Sprintf("%.*f", rng.IntN(3), rng.Float64()*float64(n)/2))
 			}
-			if i < most/4 {
+			if i < limit/4 {
 				both("HSET", "h_"+e, "n", strconv.Itoa(rng.IntN(n)), "t", "text"+e)
 			}
 		}
@@ -83,19 +83,19 @@ func fillSorted(rng *rand.Rand, both func(...string), name string, n int) {
 func randomSort(rng *rand.Rand, name string) []string {
 	pick := func(from ...string) []string { return strings.Fields(from[rng.IntN(len(from))]) }
 	from := pick("l", "s", "z")[0]
-	words := append([]string{"SORT", from + name}, pick("", "", "DESC", "ASC", "desc")...)
-	words = append(words, pick("", "BY w_*", "BY w_*", "BY h_*->n", "BY h_*->none", "BY t_* ALPHA", "ALPHA", "BY none_*")...)
+	args := append([]string{"SORT", from + name}, pick("", "", "DESC", "ASC", "desc")...)
+	args = append(args, pick("", "BY w_*", "BY w_*", "BY h_*->n", "BY h_*->none", "BY t_* ALPHA", "ALPHA", "BY none_*")...)
 	if from != "s" && rng.IntN(6) == 0 {
-		words = append(words, "BY", "nosort")
+		args = append(args, "BY", "nosort")
 	}
 	if rng.IntN(2) == 0 {
-		words = append(words, "LIMIT", strconv.Itoa(rng.IntN(320)-10), strconv.Itoa(rng.IntN(100)-5))
+		args = append(args, "LIMIT", strconv.Itoa(rng.IntN(320)-10), strconv.Itoa(rng.IntN(100)-5))
 	}
 	for range rng.IntN(4) {
-		words = append(words, pick("GET #", "GET w_*", "GET h_*->n", "GET h_*->t", "GET h_*", "GET constant", "GET t_*")...)
+		args = append(args, pick("GET #", "GET w_*", "GET h_*->n", "GET h_*->t", "GET h_*", "GET constant", "GET t_*")...)
 	}
 	if rng.IntN(5) == 0 {
-		words = append(words, "STORE", "d"+name)
+		args = append(args, "STORE", "d"+name)
 	}
-	return words
+	return args
 }

@@ -17,7 +17,7 @@ import (
 
 // program returns the path of one of Redis's own programs. Without it the test is
 // skipped, or fails where Redis is required.
-func program(t *testing.T, name string) string {
+func findRedisTool(t *testing.T, name string) string {
 	t.Helper()
 	bin, err := exec.LookPath(name)
 	if err != nil {
@@ -31,9 +31,9 @@ func program(t *testing.T, name string) string {
 
 // tool runs one of Redis's own programs against the server at addr and returns
 // what it printed.
-func tool(t *testing.T, name, addr, stdin string, args ...string) string {
+func runRedisTool(t *testing.T, name, addr, stdin string, args ...string) string {
 	t.Helper()
-	bin := program(t, name)
+	bin := findRedisTool(t, name)
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func tool(t *testing.T, name, addr, stdin string, args ...string) string {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	stuck := time.AfterFunc(4*limit, func() { _ = cmd.Process.Kill() })
+	stuck := time.AfterFunc(4*waitTimeout, func() { _ = cmd.Process.Kill() })
 	defer stuck.Stop()
 	if err := cmd.Wait(); err != nil {
 		t.Fatalf("%s %v: %v\n%s%s", name, args, err, out.String(), errs.String())
@@ -96,15 +96,15 @@ SELECT 0
 GET here
 `
 	for _, args := range [][]string{{}, {"-3"}, {"-2"}, {"--csv"}, {"--json"}, {"--no-raw"}, {"-n", "5"}, {"-3", "--no-raw"}} {
-		tool(t, "redis-cli", oracle, "", "FLUSHALL")
-		tool(t, "redis-cli", addr, "", "FLUSHALL")
-		want, got := tool(t, "redis-cli", oracle, session, args...), tool(t, "redis-cli", addr, session, args...)
+		runRedisTool(t, "redis-cli", oracle, "", "FLUSHALL")
+		runRedisTool(t, "redis-cli", addr, "", "FLUSHALL")
+		want, got := runRedisTool(t, "redis-cli", oracle, session, args...), runRedisTool(t, "redis-cli", addr, session, args...)
 		if got != want {
 			t.Errorf("redis-cli %v:\n%s\nof redis-server:\n%s", args, got, want)
 		}
 	}
 	for _, args := range [][]string{{"PING"}, {"-r", "3", "INCR", "again"}, {"-x", "SET", "from-stdin"}, {"GET", "from-stdin"}} {
-		want, got := tool(t, "redis-cli", oracle, "some text", args...), tool(t, "redis-cli", addr, "some text", args...)
+		want, got := runRedisTool(t, "redis-cli", oracle, "some text", args...), runRedisTool(t, "redis-cli", addr, "some text", args...)
 		if got != want {
 			t.Errorf("redis-cli %v: %q, of redis-server: %q", args, got, want)
 		}
@@ -123,13 +123,13 @@ func TestRedisCLIModes(t *testing.T) {
 	load.Write(encode(slices.Concat([]string{"RPUSH", "long"}, strings.Fields(strings.Repeat("x ", 300)))...))
 	load.Write(encode("SET", "huge", strings.Repeat("h", 70_000)))
 	host, port, _ := net.SplitHostPort(addr)
-	pipe := exec.Command(program(t, "redis-cli"), "-h", host, "-p", port, "--pipe")
+	pipe := exec.Command(findRedisTool(t, "redis-cli"), "-h", host, "-p", port, "--pipe")
 	pipe.Stdin = strings.NewReader(load.String())
 	out, err := pipe.CombinedOutput() // exits with 1, as there is an error reply
 	if !strings.Contains(string(out), fmt.Sprintf("errors: 1, replies: %d", n+3)) {
 		t.Errorf("--pipe: %v\n%s", err, out)
 	}
-	keys := strings.Fields(tool(t, "redis-cli", addr, "", "--scan", "--pattern", "key:*"))
+	keys := strings.Fields(runRedisTool(t, "redis-cli", addr, "", "--scan", "--pattern", "key:*"))
 	slices.Sort(keys)
 	if keys = slices.Compact(keys); len(keys) != n {
 		t.Errorf("--scan: %d keys of %d", len(keys), n)
@@ -139,7 +139,7 @@ func TestRedisCLIModes(t *testing.T) {
 		{"--bigkeys", `Biggest string found '"huge"' has 70000 bytes`},
 		{"--memkeys", `'"huge"'`},
 	} {
-		if out := tool(t, "redis-cli", addr, "", mode.flag); !strings.Contains(out, mode.want) {
+		if out := runRedisTool(t, "redis-cli", addr, "", mode.flag); !strings.Contains(out, mode.want) {
 			t.Errorf("%s does not find %s:\n%s", mode.flag, mode.want, out)
 		}
 	}
@@ -152,7 +152,7 @@ func TestRedisBenchmark(t *testing.T) {
 		{"--csv", "-n", "1000", "-c", "10"},
 		{"--csv", "-n", "2000", "-c", "10", "-P", "16", "--threads", "2", "-r", "1000"},
 	} {
-		out := tool(t, "redis-benchmark", addr, "", args...)
+		out := runRedisTool(t, "redis-benchmark", addr, "", args...)
 		rows, err := csv.NewReader(strings.NewReader(out)).ReadAll()
 		if err != nil {
 			t.Fatalf("%v: %v\n%s", args, err, out)

@@ -23,7 +23,7 @@ const (
 // whatever shard, was touched. Clients take turns by a random script, so each
 // reply must equal redis-server's.
 func TestWatchAcrossShards(t *testing.T) {
-	first := random(t)
+	first := testSeed(t)
 	oracle := target.StartRedis(t).Addr
 	for _, shards := range []int{16, 3} {
 		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {
@@ -50,7 +50,7 @@ func compareScript(t *testing.T, oracle, addr string, shards int, seed uint64) (
 	var servers [2][scriptClients]*client.Conn
 	for i, a := range []string{oracle, addr} {
 		for j := range scriptClients {
-			c, err := client.Dial(a, limit)
+			c, err := client.Dial(a, waitTimeout)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -62,14 +62,14 @@ func compareScript(t *testing.T, oracle, addr string, shards int, seed uint64) (
 	var log []string
 	for range scriptSteps {
 		client := s.rand.IntN(scriptClients)
-		words := s.next(client)
-		want, got := do(t, servers[0][client], words...), do(t, servers[1][client], words...)
-		log = append(log, fmt.Sprintf("%d: %s → %s", client, strings.Join(words, " "), want))
+		args := s.next(client)
+		want, got := do(t, servers[0][client], args...), do(t, servers[1][client], args...)
+		log = append(log, fmt.Sprintf("%d: %s → %s", client, strings.Join(args, " "), want))
 		if got != want {
 			t.Errorf("-seed %d -scripts 1:\n%s\ninstead %s", seed, strings.Join(log, "\n"), got)
 			return
 		}
-		if words[0] == "EXEC" {
+		if args[0] == "EXEC" {
 			if want == "*-1" {
 				aborted++
 			} else {
@@ -105,11 +105,11 @@ var watchWrites = []string{
 func (s *watchScript) next(client int) []string {
 	switch n := s.rand.IntN(20); {
 	case n < 4 && !s.multi[client]:
-		words := []string{"WATCH"}
+		args := []string{"WATCH"}
 		for range 1 + s.rand.IntN(3) {
-			words = append(words, s.key())
+			args = append(args, s.key())
 		}
-		return words
+		return args
 	case n == 4:
 		return []string{"UNWATCH"}
 	case n < 9 && !s.multi[client]:
@@ -122,13 +122,13 @@ func (s *watchScript) next(client int) []string {
 		s.multi[client] = false
 		return []string{"DISCARD"}
 	}
-	words := strings.Split(watchWrites[s.rand.IntN(len(watchWrites))], " ")
-	for i, w := range words {
+	args := strings.Split(watchWrites[s.rand.IntN(len(watchWrites))], " ")
+	for i, w := range args {
 		if w == "A" || w == "B" || w == "C" {
-			words[i] = s.key()
+			args[i] = s.key()
 		}
 	}
-	return words
+	return args
 }
 
 func (s *watchScript) key() string { return s.keys[s.rand.IntN(len(s.keys))] }

@@ -14,15 +14,15 @@ import (
 )
 
 var (
-	seeds  = flag.Int("seeds", 100, "how many seeds to run of each kind of world")
-	first  = flag.Uint64("seed", 1, "the first of them")
-	worlds = flag.Int("worlds", 1, "in how many worlds every arrow is cut")
-	goOn   = flag.Bool("on", false, "go on after a seed has failed")
-	tell   = flag.Bool("tell", false, "write down what happens in worlds that fail")
+	seeds         = flag.Int("seeds", 100, "how many seeds to run of each kind of world")
+	first         = flag.Uint64("seed", 1, "the first of them")
+	worlds        = flag.Int("worlds", 1, "in how many worlds every arrow is cut")
+	keepGoing     = flag.Bool("on", false, "go on after a seed has failed")
+	traceFailures = flag.Bool("tell", false, "write down what happens in worlds that fail")
 )
 
 // anything goes wrong, also at several nodes if they keep their data.
-var anything = Faults{
+var allFaults = Faults{
 	Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.02, Crash: 0.03, Move: 0.05, Skew: 2000,
 }
 
@@ -31,8 +31,8 @@ type worldKind struct {
 	name   string
 	shards int
 	// meets are the numbers in Stats that are not 0 after many worlds.
-	meets string
-	make  func(seed uint64) Options
+	covers string
+	make   func(seed uint64) Options
 }
 
 var worldKinds = slices.Concat([]worldKind{
@@ -58,15 +58,15 @@ var worldKinds = slices.Concat([]worldKind{
 	{"disks", 6, "Crashes Restarts Revived Forgotten Moved Asks Unknown Groups Workspaces",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Disks = true })},
 	{"all disks", 6, "Crashes Restarts Revived Forgotten Moved Asks Unknown Groups Workspaces Pauses Cuts Panics",
-		with(cluster(anything), func(o *Options) { o.Disks = true })},
+		with(cluster(allFaults), func(o *Options) { o.Disks = true })},
 	{"copies", 6, "Crashes Restarts Takeovers Revived Forgotten Moved Asks Unknown Groups Workspaces",
 		with(cluster(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated = true })},
 	{"all copies", 6, "Crashes Restarts Takeovers Revived Forgotten Moved Asks Unknown Groups Workspaces Pauses Cuts Panics",
-		with(cluster(anything), func(o *Options) { o.Replicated = true })},
+		with(cluster(allFaults), func(o *Options) { o.Replicated = true })},
 	{"rests", 6, "Lent Returned Restarts Takeovers Blocked Groups Workspaces",
 		with(cluster(Faults{GracefulRestart: 0.3, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.Replicated, o.Think = true, 800 })},
 	{"all rests", 6, "Lent Restarts Takeovers Revived Moved Groups Pauses Cuts Panics",
-		with(cluster(anything), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
+		with(cluster(allFaults), func(o *Options) { o.Replicated, o.Faults.GracefulRestart = true, 0.3 })},
 	{"brief", 6, "Slowed Panics Groups Expired Crowds Workspaces Alone", func(seed uint64) Options {
 		o := cluster(Faults{Slow: 0.1, Panic: 0.002, Skew: 200})(seed)
 		o.ExpiringKeys, o.Think = true, 20
@@ -79,9 +79,9 @@ var worldKinds = slices.Concat([]worldKind{
 	{"whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Revived Forgotten Moved Groups",
 		with(cluster(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02}), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
 	{"all whole", 6, "Crashes Takeovers Elections Fills Compared Added Removed Moved Groups Pauses Cuts Panics Downs Ups",
-		with(cluster(anything), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
+		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Replicated, o.Think = true, true, 600 })},
 	{"whole disks", 6, "Crashes Restarts Elections Revived Forgotten Moved Groups Pauses Cuts Panics Downs Ups",
-		with(cluster(anything), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
+		with(cluster(allFaults), func(o *Options) { o.RealCatalog, o.Disks = true, true })},
 	{"blackouts", 6, "Blackouts Rewinds Forgotten Revived Crashes Moved Groups Cuts", with(cluster(
 		Faults{MachineFaults: MachineFaults{Blackout: 0.1}, Crash: 0.005, Move: 0.02, Cut: 0.005, Lag: 0.05, Slow: 0.02, Duplicate: 0.02, Skew: 2000},
 	), func(o *Options) { o.RealCatalog, o.Disks, o.Think, o.Calls = true, true, 40, 60 })},
@@ -90,7 +90,7 @@ var worldKinds = slices.Concat([]worldKind{
 		cluster(Faults{
 			Drop: 0.02, Duplicate: 0.05, Slow: 0.05, Panic: 0.002, Stall: 0.01, Lag: 0.2, Cut: 0.02, Pause: 0.01, Crash: 0.01, Move: 0.05, Skew: 2000,
 		})},
-}, driveKinds, memberKinds, pairKinds)
+}, checkpointKinds, memberKinds, partitionKinds)
 
 // with changes the options that make returns.
 func with(make func(seed uint64) Options, change func(o *Options)) func(seed uint64) Options {
@@ -135,7 +135,7 @@ func run(t *testing.T, o Options) Stats {
 		for _, e := range errs {
 			t.Errorf("seed %d: %s", o.Seed, e)
 		}
-		if *tell {
+		if *traceFailures {
 			o.Trace = func(line string) { t.Log(line) }
 			NewWorld(o).Run()
 		}
@@ -149,7 +149,7 @@ func TestSeeds(t *testing.T) {
 			var all Stats
 			for i := range k.count() {
 				all.add(run(t, k.options(t, k.firstSeed()+uint64(i))))
-				if t.Failed() && !*goOn {
+				if t.Failed() && !*keepGoing {
 					return
 				}
 			}
@@ -160,15 +160,15 @@ func TestSeeds(t *testing.T) {
 }
 
 // few is so few worlds that they need not meet everything.
-const few = 100
+const minCoverageSeeds = 100
 
 // check looks whether the worlds have met what they are made for.
 func (k *worldKind) check(t *testing.T, all *Stats) {
 	t.Helper()
-	if *seeds < few {
+	if *seeds < minCoverageSeeds {
 		return
 	}
-	for _, name := range strings.Fields(k.meets) {
+	for _, name := range strings.Fields(k.covers) {
 		if reflect.ValueOf(*all).FieldByName(name).Int() == 0 {
 			t.Errorf("%s: none in %d worlds", name, *seeds)
 		}
@@ -199,7 +199,7 @@ func TestKnownSeeds(t *testing.T) {
 }
 
 // arrows are what can cut one of them.
-var arrows = []struct {
+var faultPoints = []struct {
 	name  string
 	cut   func(o *Options, at int)
 	count func(s *Stats) int
@@ -223,8 +223,8 @@ var arrows = []struct {
 
 // Every arrow of a coordinator's is cut once by its crash, and once by that of its
 // node, and every arrow between nodes by a cut of its link. All ends in good time.
-func TestEveryArrow(t *testing.T) {
-	for _, a := range arrows {
+func TestEveryFaultPoint(t *testing.T) {
+	for _, a := range faultPoints {
 		t.Run(a.name, func(t *testing.T) {
 			for seed := range *worlds {
 				o := Options{
@@ -249,7 +249,7 @@ func TestEveryArrow(t *testing.T) {
 }
 
 // Worlds leave no goroutines, which would keep their memory: thousands of them run in one process.
-func TestWorldsLeaveNothing(t *testing.T) {
+func TestWorldsLeakNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
 	for _, k := range worldKinds {
 		for seed := range uint64(3) {
@@ -265,7 +265,7 @@ func TestWorldsLeaveNothing(t *testing.T) {
 }
 
 // The same seed gives the same run.
-func TestRunsRepeat(t *testing.T) {
+func TestRunsAreDeterministic(t *testing.T) {
 	for _, k := range worldKinds {
 		for seed := uint64(1); seed <= 4; seed++ {
 			a, b := NewWorld(k.options(t, seed)), NewWorld(k.options(t, seed))

@@ -7,28 +7,28 @@ import (
 )
 
 // driveKinds are the worlds whose stores sync and make checkpoints.
-var driveKinds = []worldKind{
+var checkpointKinds = []worldKind{
 	{"checkpoints", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Torn Digests Flips Revived Moved Pauses Cuts Panics",
-		driven(anything, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001}, func(*Options) {})},
+		withDiskFaults(allFaults, DiskFaults{Policy: persist.EverySecond, Full: 0.003, Slow: 0.005, Fail: 0.001}, func(*Options) {})},
 	{"always", 6, "Rounds Interrupted Resumed NoRoom SlowSyncs Outages Torn Digests Flips Revived Moved",
-		driven(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02},
+		withDiskFaults(Faults{Crash: 0.05, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.Always, Full: 0.003, Slow: 0.002, Power: 0.6}, func(*Options) {})},
 	{"failing syncs", 6, "Rounds FailedSyncs Rewritten Outages Digests Revived Moved",
-		driven(Faults{Crash: 0.01, Move: 0.02, Lag: 0.2, Slow: 0.02},
+		withDiskFaults(Faults{Crash: 0.01, Move: 0.02, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.Always, Fail: 0.005, Power: 0.6}, func(*Options) {})},
 	{"lost disks", 6, "Rounds Secured Takeovers NoRoom SlowSyncs Digests Fills Revived Moved",
-		driven(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
+		withDiskFaults(Faults{Crash: 0.1, Move: 0.05, Lag: 0.2, Slow: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.002, Slow: 0.005}, func(o *Options) { o.Replicated, o.Think = true, 600 })},
 	{"marked checkpoints", 6, "Rounds Interrupted Resumed Blackouts Rewinds Forgotten SlowSyncs Torn Digests",
-		driven(Faults{MachineFaults: MachineFaults{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Duplicate: 0.02},
+		withDiskFaults(Faults{MachineFaults: MachineFaults{Blackout: 0.05}, Crash: 0.005, Move: 0.02, Lag: 0.05, Slow: 0.02, Duplicate: 0.02},
 			DiskFaults{Policy: persist.EverySecond, Full: 0.001, Slow: 0.002}, func(o *Options) { o.Think, o.Calls = 100, 60 })},
 }
 
 // count returns how many seeds of a kind are run. Those with checkpoints, and memberKinds, take longer, so there are fewer unless more are asked for.
 func (k *worldKind) count() int {
 	members := slices.ContainsFunc(memberKinds, func(m worldKind) bool { return m.name == k.name })
-	if *seeds == few && (members || k.make(0).Faults.Disk != nil) {
-		return few / 4
+	if *seeds == minCoverageSeeds && (members || k.make(0).Faults.Disk != nil) {
+		return minCoverageSeeds / 4
 	}
 	return *seeds
 }
@@ -36,13 +36,13 @@ func (k *worldKind) count() int {
 // firstSeed returns the first seed of a kind. Only one in twelve worlds of "three behind" meets LateHolders, and none
 // of the first 25 does, so its default sample starts later.
 func (k *worldKind) firstSeed() uint64 {
-	if *first == 1 && *seeds == few && k.name == "three behind" {
+	if *first == 1 && *seeds == minCoverageSeeds && k.name == "three behind" {
 		return 101
 	}
 	return *first
 }
 
-func driven(f Faults, disks DiskFaults, change func(*Options)) func(seed uint64) Options {
+func withDiskFaults(f Faults, disks DiskFaults, change func(*Options)) func(seed uint64) Options {
 	f.Disk = &disks
 	return with(cluster(f), func(o *Options) {
 		o.RealCatalog, o.Disks = true, true

@@ -44,7 +44,7 @@ func TestHints(t *testing.T) {
 }
 
 // TestScreenWritesHints: and says that it has written what it was given.
-func TestScreenWritesHints(t *testing.T) {
+func TestScreenExpandsHints(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func TestClosest(t *testing.T) {
 }
 
 // TestNoColourWhereNobodyLooks: files and pipes get plain text, 80 columns wide.
-func TestNoColourWhereNobodyLooks(t *testing.T) {
+func TestNoColorWithoutTerminal(t *testing.T) {
 	var out bytes.Buffer
 	if s := StyleOf(&out); s.Good("a")+s.Bad("b")+s.Warn("c")+s.Bold("d") != "abcd" {
 		t.Error("a buffer gets colours")
@@ -85,7 +85,7 @@ func TestNoColourWhereNobodyLooks(t *testing.T) {
 	}
 }
 
-func TestLogForAPerson(t *testing.T) {
+func TestHumanReadableLog(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(newLogHandler(&out, Style{}, slog.LevelInfo)).With("node", "n1")
 	log.Debug("nothing")

@@ -22,7 +22,7 @@ func numbered(format string, n int) []any {
 func TestPatternWorkIsLimited(t *testing.T) {
 	skipLargeRequests(t)
 	t.Parallel()
-	nodes, clients := troupe(t, 2, 4, false)
+	nodes, clients := startStaticCluster(t, 2, 4, false)
 	configureAll(t, nodes, "notify-keyspace-events", "K$")
 	run, long := strings.Repeat("a", 500), strings.Repeat("a", 1<<20)
 	subscribe := func(format string, n int) (receive func() error) {
@@ -73,7 +73,7 @@ func TestLargeValueIsProcessedOnce(t *testing.T) {
 	skipLargeRequests(t)
 	t.Parallel()
 	const n = 20000
-	nodes, clients := troupe(t, 2, 4, false)
+	nodes, clients := startStaticCluster(t, 2, 4, false)
 	large, small := strings.Repeat("m", 4<<20), numbered("small%d", n/10)
 	resultOf(t, clients[0], "ZADD", "z", 1, large)
 	resultOf(t, clients[0], "SADD", "s", large)
@@ -113,7 +113,7 @@ func TestLargeValueIsProcessedOnce(t *testing.T) {
 
 func TestConsumerNamesAreLimited(t *testing.T) {
 	t.Parallel()
-	_, clients := troupe(t, 1, 1, false)
+	_, clients := startStaticCluster(t, 1, 1, false)
 	c, name := clients[0], strings.Repeat("n", stream.MaxName)
 	expect(t, c, "OK", "XGROUP", "CREATE", "x", name, "$", "MKSTREAM")
 	expect(t, c, "1", "XGROUP", "CREATECONSUMER", "x", name, name)
@@ -129,7 +129,7 @@ func TestConsumerNamesAreLimited(t *testing.T) {
 func TestRepeatedPendingReadsAreLimited(t *testing.T) {
 	skipLargeRequests(t)
 	t.Parallel()
-	_, clients := troupe(t, 2, 4, false)
+	_, clients := startStaticCluster(t, 2, 4, false)
 	read := func(n int, id string) []any {
 		return repeated(repeated([]any{"XREADGROUP", "GROUP", "g", "c", "STREAMS"}, n, "t"), n, id)
 	}

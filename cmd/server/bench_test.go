@@ -31,7 +31,7 @@ func BenchmarkCluster(b *testing.B) {
 		{"GET", 1, false, 16}, {"SET", 1, true, 16}, {"MGET", 10, false, 16}, {"MSET", 10, true, 16}, {"MGET", 10, false, 256}, {"MSET", 10, true, 256},
 	} {
 		b.Run(fmt.Sprint(kind.name, "/", kind.shards), func(b *testing.B) {
-			nodes, _ := troupe(b, 3, kind.shards, false)
+			nodes, _ := startStaticCluster(b, 3, kind.shards, false)
 			var conns []*loadConn
 			for i := range connections {
 				c, err := net.Dial("tcp", nodes[i%3].Addr().String())
@@ -113,11 +113,11 @@ func (w *loadConn) receive(b *testing.B, n int) {
 
 func appendCommand(dst []byte, r *rand.Rand, name string, keys int, pair bool, space int) []byte {
 	w := reply.Writer{Buf: dst}
-	words := 1 + keys
+	args := 1 + keys
 	if pair {
-		words += keys
+		args += keys
 	}
-	w.Array(words)
+	w.Array(args)
 	w.Bulk([]byte(name))
 	for range keys {
 		w.Bulk(fmt.Appendf(nil, "key:%012d", r.IntN(space)))
@@ -135,17 +135,17 @@ func BenchmarkSort(b *testing.B) {
 	for _, nodes := range []int{1, 3} {
 		for _, limit := range []string{"", " LIMIT 0 10"} {
 			b.Run(fmt.Sprint(nodes, limit), func(b *testing.B) {
-				all, _ := troupe(b, nodes, 16, false)
+				all, _ := startStaticCluster(b, nodes, 16, false)
 				conn, err := net.Dial("tcp", all[0].Addr().String())
 				if err != nil {
 					b.Fatal(err)
 				}
 				b.Cleanup(func() { conn.Close() })
 				c := &loadConn{conn: conn, in: bufio.NewReader(conn)}
-				do := func(words ...string) {
+				do := func(args ...string) {
 					w := reply.Writer{}
-					w.Array(len(words))
-					for _, word := range words {
+					w.Array(len(args))
+					for _, word := range args {
 						w.Bulk([]byte(word))
 					}
 					c.batches = [][]byte{w.Buf}
@@ -158,12 +158,12 @@ func BenchmarkSort(b *testing.B) {
 					do("HSET", "h:"+key, "f", strconv.Itoa(r.IntN(1e6)), "g", "name"+key)
 					do("RPUSH", "list", key)
 				}
-				words := strings.Fields("SORT list BY h:*->f GET # GET h:*->g" + limit)
+				args := strings.Fields("SORT list BY h:*->f GET # GET h:*->g" + limit)
 				b.ResetTimer()
 				b.ReportAllocs()
 				before := processCPU(b)
 				for range b.N {
-					do(words...)
+					do(args...)
 				}
 				b.ReportMetric(float64((processCPU(b)-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 			})

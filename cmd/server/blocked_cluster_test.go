@@ -11,8 +11,8 @@ import (
 
 // A client that waits for keys of several nodes is served from the one that has become
 // ready, whatever the others have become meanwhile.
-func TestBlockedPassOverOtherTypes(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+func TestBlockedClientsSkipWrongTypeKeys(t *testing.T) {
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for name, wait := range map[string]func(ctx context.Context, c *redis.Client, keys ...string) (string, error){
 		"BLPOP": func(ctx context.Context, c *redis.Client, keys ...string) (string, error) {
@@ -77,8 +77,8 @@ func TestBlockedPassOverOtherTypes(t *testing.T) {
 
 // Consumers of a group that wait at all nodes for the same streams, on all nodes, get each entry once, and are told
 // when the group ends.
-func TestConsumersWaitAtAllNodes(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+func TestBlockedConsumersOnAllNodes(t *testing.T) {
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	const entries, consumers = 300, 6
 	var streams []string
@@ -148,7 +148,7 @@ func TestConsumersWaitAtAllNodes(t *testing.T) {
 // Clients that wait for two keys of one shard, which a transaction fills, get what the first has before anybody gets of the second,
 // whichever node they are at.
 func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for round := range 12 {
 		first, second := fmt.Sprintf("a{%d}", round), fmt.Sprintf("b{%d}", round)
@@ -182,8 +182,8 @@ func TestBlockedOnTwoKeysOfAShard(t *testing.T) {
 }
 
 // A client names its queues by priority. If a transaction fills all of them, it is served from the first, whichever node wakes it.
-func TestBlockedKeepTheirPriorities(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+func TestBlockedClientsRespectKeyOrder(t *testing.T) {
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for round := range 24 {
 		keys := []string{fmt.Sprint("high", round), fmt.Sprint("usual", round), fmt.Sprint("low", round)}

@@ -21,28 +21,28 @@ import (
 )
 
 // line is a client that reads what comes, at any time.
-type line struct {
+type rawClient struct {
 	net.Conn
 	t *testing.T
 }
 
-func dialLine(t *testing.T, g *server.Gateway) *line {
+func dialRaw(t *testing.T, g *server.Gateway) *rawClient {
 	c, err := net.Dial("tcp", g.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return &line{c, t}
+	return &rawClient{c, t}
 }
 
-func (l *line) send(commands string) {
+func (l *rawClient) send(commands string) {
 	if _, err := l.Write([]byte(strings.ReplaceAll(commands, "; ", "\r\n") + "\r\n")); err != nil {
 		l.t.Fatal(err)
 	}
 }
 
 // read returns got, and what comes within a time, up to a reply that ends with end.
-func (l *line) read(got, end string, within time.Duration) string {
+func (l *rawClient) read(got, end string, within time.Duration) string {
 	b := make([]byte, 4096)
 	_ = l.SetReadDeadline(time.Now().Add(within))
 	for !strings.HasSuffix(got, end) {
@@ -55,16 +55,16 @@ func (l *line) read(got, end string, within time.Duration) string {
 }
 
 const (
-	soon = 30 * time.Millisecond // for what must not happen: more makes the test no weaker
-	long = 20 * time.Second
+	quietPeriod = 30 * time.Millisecond // for what must not happen: more makes the test no weaker
+	longTimeout = 20 * time.Second
 )
 
 // TestGate: whatever leaves a node and depends on a change waits until that is safe, and
 // nothing else does.
-func TestGate(t *testing.T) {
+func TestOutputGate(t *testing.T) {
 	t.Setenv("TROUPE_TEST_LOG_DELAY", "0")
 	for _, portable := range []bool{false, true} {
-		nodes, _ := troupe(t, 2, 2, portable)
+		nodes, _ := startStaticCluster(t, 2, 2, portable)
 		for _, c := range []struct {
 			change, look string // with key k of the first node, and other of the same, far of the second
 			waits        bool
@@ -92,7 +92,7 @@ func TestGate(t *testing.T) {
 				t.Run(name, func(t *testing.T) {
 					const tries = 10 // where a shard is busy, replies may wait for more than they have to
 					for try := 1; ; try++ {
-						got := gated(t, nodes, node, nodeKeyCount(c.change), nodeKeyCount(c.look), c.waits, nodeKeyCount(c.want))
+						got := observeGated(t, nodes, node, nodeKeyCount(c.change), nodeKeyCount(c.look), c.waits, nodeKeyCount(c.want))
 						if strings.HasSuffix(got, nodeKeyCount(c.want)) {
 							return
 						}
@@ -112,48 +112,48 @@ func nodeKeyCount(commands string) string {
 }
 
 // gated makes a change at the first node, looks at what becomes of it from another, and returns what it sees.
-func gated(t *testing.T, nodes []*server.Gateway, at *server.Gateway, change, look string, waits bool, want string) string {
-	changer, looker := dialLine(t, nodes[0]), dialLine(t, at)
-	changer.send("FLUSHALL")
-	changer.read("", "+OK ", long)
-	sagasEnd(t, nodes) // whose last record would else be one that is not safe
+func observeGated(t *testing.T, nodes []*server.Gateway, at *server.Gateway, change, probe string, waits bool, want string) string {
+	writer, reader := dialRaw(t, nodes[0]), dialRaw(t, at)
+	writer.send("FLUSHALL")
+	writer.read("", "+OK ", longTimeout)
+	awaitSagas(t, nodes) // whose last record would else be one that is not safe
 	switch {
 	case strings.Contains(change, "PUBLISH"):
-		looker.send("SUBSCRIBE ch")
-		looker.read("", ":1 ", long)
-	case look == "":
-		looker.send("BLPOP k 0")
+		reader.send("SUBSCRIBE ch")
+		reader.read("", ":1 ", longTimeout)
+	case probe == "":
+		reader.send("BLPOP k 0")
 	}
 	r := nodes[0].Log().AddReader(func(*changelog.Reader, []byte, uint64) {}) // never says that anything is safe
 	defer r.Close()
-	changer.send(change)
-	for end := time.Now().Add(long); nodes[0].Log().Last() == r.From() && time.Now().Before(end); time.Sleep(time.Millisecond) {
+	writer.send(change)
+	for end := time.Now().Add(longTimeout); nodes[0].Log().Last() == r.From() && time.Now().Before(end); time.Sleep(time.Millisecond) {
 	}
-	if got := changer.read("", "never", soon); strings.Contains(strings.ReplaceAll(got, "+OK +QUEUED ", ""), " ") {
+	if got := writer.read("", "never", quietPeriod); strings.Contains(strings.ReplaceAll(got, "+OK +QUEUED ", ""), " ") {
 		t.Errorf("the change was answered before it was safe: %q", got)
 	}
-	if look != "" {
-		looker.send(look)
+	if probe != "" {
+		reader.send(probe)
 	}
 	if !waits {
-		return looker.read("", want, long/10)
+		return reader.read("", want, longTimeout/10)
 	}
-	got := looker.read("", "never", soon)
+	got := reader.read("", "never", quietPeriod)
 	if strings.HasSuffix(got, want) {
 		t.Errorf("%q has left before it was safe", got)
 	}
 	r.Close() // and so everything is
-	return looker.read(got, want, long)
+	return reader.read(got, want, longTimeout)
 }
 
 // TestUnsafeLogStopsClients: while much of the log is not safe, clients that write are not read,
 // and later they go on.
-func TestUnsafeLogStopsClients(t *testing.T) {
+func TestUncommittedLogAppliesBackpressure(t *testing.T) {
 	t.Setenv("TROUPE_TEST_LOG_DELAY", "0")
 	const values, limit = 160, 64 << 20
 	for _, portable := range []bool{false, true} {
-		nodes, _ := troupe(t, 1, 1, portable)
-		g, c := nodes[0], dialLine(t, nodes[0])
+		nodes, _ := startStaticCluster(t, 1, 1, portable)
+		g, c := nodes[0], dialRaw(t, nodes[0])
 		r := g.Log().AddReader(func(*changelog.Reader, []byte, uint64) {})
 		defer r.Close()
 		go func() {
@@ -164,17 +164,17 @@ func TestUnsafeLogStopsClients(t *testing.T) {
 				}
 			}
 		}()
-		for end := time.Now().Add(long); g.Log().Last() < limit; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(longTimeout); g.Log().Last() < limit; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("the client does not get far")
 			}
 		}
-		time.Sleep(soon)
+		time.Sleep(quietPeriod)
 		if last := g.Log().Last(); last > limit+8<<20 {
 			t.Errorf("portable=%v: %d bytes of records are not safe", portable, last)
 		}
 		r.Close()
-		if got := c.read("", strings.Repeat("+OK ", values), long); got != strings.Repeat("+OK ", values) {
+		if got := c.read("", strings.Repeat("+OK ", values), longTimeout); got != strings.Repeat("+OK ", values) {
 			t.Errorf("portable=%v: got %d replies", portable, strings.Count(got, "+OK"))
 		}
 	}
@@ -182,10 +182,10 @@ func TestUnsafeLogStopsClients(t *testing.T) {
 
 // TestLogIsTheData: copies of shards that are given nothing but the logs' records are equal to
 // them, whatever way commands have gone.
-func TestLogIsTheData(t *testing.T) {
+func TestReplayingLogReproducesShards(t *testing.T) {
 	t.Setenv("TROUPE_TEST_LOG_DELAY", "1ms")
 	const shards = 6
-	nodes, clients := troupe(t, 2, shards, false)
+	nodes, clients := startStaticCluster(t, 2, shards, false)
 	logs := make([]struct {
 		mu      sync.Mutex
 		records []byte
@@ -201,10 +201,10 @@ func TestLogIsTheData(t *testing.T) {
 	}
 	var commandCount sync.WaitGroup
 	for i := range 8 {
-		commandCount.Go(func() { writeAnything(t.Context(), clients[i%len(clients)], rand.New(rand.NewPCG(1, uint64(i)))) })
+		commandCount.Go(func() { writeRandom(t.Context(), clients[i%len(clients)], rand.New(rand.NewPCG(1, uint64(i)))) })
 	}
 	commandCount.Wait()
-	sagasEnd(t, nodes)
+	awaitSagas(t, nodes)
 	for i, g := range nodes {
 		g.Log().Flush()
 		copies := make([]*keyspace.Keyspace, shards)
@@ -249,7 +249,7 @@ func TestLogIsTheData(t *testing.T) {
 }
 
 // sagas returns how many parts of sagas the shards of a node have.
-func sagas(g *server.Gateway) (n int) {
+func activeSagas(g *server.Gateway) (n int) {
 	for _, h := range g.Node.Env.Shards {
 		has := make(chan int)
 		h.Send(shard.Func(func(e *engine.Engine) { has <- e.SagaCount() }))
@@ -259,9 +259,9 @@ func sagas(g *server.Gateway) (n int) {
 }
 
 // sagasEnd waits until no shard takes part in a saga: they commit behind the reply.
-func sagasEnd(t *testing.T, nodes []*server.Gateway) {
+func awaitSagas(t *testing.T, nodes []*server.Gateway) {
 	for _, g := range nodes {
-		for end := time.Now().Add(long); sagas(g) > 0; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(longTimeout); activeSagas(g) > 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("a saga does not end")
 			}
@@ -270,7 +270,7 @@ func sagasEnd(t *testing.T, nodes []*server.Gateway) {
 }
 
 // writeAnything sends commands that change few keys in many ways. Errors are part of it.
-func writeAnything(ctx context.Context, c *redis.Client, r *rand.Rand) {
+func writeRandom(ctx context.Context, c *redis.Client, r *rand.Rand) {
 	commands := []string{
 		"SET s%d %d", "INCR n%d", "APPEND s%d x%d", "SETRANGE s%d %d yy", "MSET s%d 1 s%d 2 n%d 3", "DEL s%d l%d h%d", "RENAME s%d s%d", "COPY s%d s%d",
 		"RPUSH l%d a b", "LPUSH l%d %d", "LPOP l%d", "LMOVE l%d l%d LEFT RIGHT", "BLMOVE l%d l%d LEFT LEFT 0.001", "LREM l%d 1 a", "HSET h%d f%d %d",

@@ -14,7 +14,7 @@ import (
 
 // troupe starts n nodes in this process that share their shards by a directory that
 // never changes.
-func troupe(t testing.TB, n, shards int, portable bool) (nodes []*server.Gateway, clients []*redis.Client) {
+func startStaticCluster(t testing.TB, n, shards int, portable bool) (nodes []*server.Gateway, clients []*redis.Client) {
 	t.Helper()
 	d := &topology.Topology{
 		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: "0123456789012345678901234567890123456789", ClusterName: "test",
@@ -37,7 +37,7 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*server.Gateway
 		}
 		t.Cleanup(g.Stop)
 		nodes = append(nodes, g)
-		c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+		c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 		d.Members = append(d.Members, topology.Member{
@@ -65,7 +65,7 @@ func troupe(t testing.TB, n, shards int, portable bool) (nodes []*server.Gateway
 func TestForwarding(t *testing.T) {
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprintf("portable=%v", portable), func(t *testing.T) {
-			_, clients := troupe(t, 3, 16, portable)
+			_, clients := startStaticCluster(t, 3, 16, portable)
 			ctx := t.Context()
 			for round := range 3 {
 				pipe := clients[round].Pipeline()
@@ -96,7 +96,7 @@ func TestForwarding(t *testing.T) {
 }
 
 func TestSagasAcrossNodes(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	var pairs []any
 	var keys []string
@@ -164,7 +164,7 @@ func TestSagasAcrossNodes(t *testing.T) {
 
 // A client blocked on keys of several nodes is served by whichever is ready first.
 func TestBlockedAcrossNodes(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for i := range 12 {
 		got := make(chan []string)
@@ -211,7 +211,7 @@ func TestBlockedAcrossNodes(t *testing.T) {
 }
 
 func TestWatchAcrossNodes(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for i := range 10 {
 		key := fmt.Sprint("w", i)

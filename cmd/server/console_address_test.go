@@ -10,7 +10,7 @@ import (
 
 // TestConsoleAddressesAreInTheCatalog checks that a node knows the consoles of the others without polling them.
 func TestConsoleAddressesAreInTheCatalog(t *testing.T) {
-	configs := founders(t, 2)
+	configs := bootstrapConfigs(t, 2)
 	ports, err := freeport.Find(len(configs))
 	if err != nil {
 		t.Fatal(err)

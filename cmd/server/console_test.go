@@ -15,7 +15,7 @@ import (
 )
 
 // paged starts a node with a page.
-func paged(t *testing.T, pass string) (g *server.Gateway, base string) {
+func startWithConsole(t *testing.T, pass string) (g *server.Gateway, base string) {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.RequirePass, cfg.Logger = 0, 1, pass, slog.New(slog.DiscardHandler)
 	cfg.Console.Port = 9121
@@ -53,7 +53,7 @@ func fetch(t *testing.T, method, url, body string, headers ...string) (int, stri
 
 // TestConsoleCommands: the page may look, and change things only once it was unlocked.
 func TestConsoleCommands(t *testing.T) {
-	_, base := paged(t, "")
+	_, base := startWithConsole(t, "")
 	for _, c := range []struct{ order, want string }{
 		{`{"line":"SET a 1"}`, `"locked":true`},
 		{`{"line":"EVAL \"return redis.call('set','a',1)\" 0"}`, `"locked":true`},
@@ -80,31 +80,31 @@ func TestConsoleCommands(t *testing.T) {
 
 // TestConsoleRefusesAllWrites: until the page is unlocked, no command with the flag write runs.
 func TestConsoleRefusesAllWrites(t *testing.T) {
-	g, base := paged(t, "")
+	g, base := startWithConsole(t, "")
 	for _, info := range g.Server.Table.All() {
 		if info.Flags&command.Write == 0 || info.Flags&command.Internal != 0 {
 			continue
 		}
-		words := strings.Split(info.FullName, "|")
-		for len(words) < int(max(info.Spec.Arity, -info.Spec.Arity)) {
-			words = append(words, "1")
+		args := strings.Split(info.FullName, "|")
+		for len(args) < int(max(info.Spec.Arity, -info.Spec.Arity)) {
+			args = append(args, "1")
 		}
-		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(words, " ")+`"}`); !strings.Contains(got, "this page is read only") {
-			t.Errorf("%v: %s", words, got)
+		if _, got := fetch(t, "POST", base+"/run", `{"line":"`+strings.Join(args, " ")+`"}`); !strings.Contains(got, "this page is read only") {
+			t.Errorf("%v: %s", args, got)
 		}
 	}
 }
 
 // TestConsoleGuard: who may not connect as a client sees no keys either.
-func TestConsoleGuard(t *testing.T) {
-	_, base := paged(t, "")
+func TestConsoleAccessControl(t *testing.T) {
+	_, base := startWithConsole(t, "")
 	if code, _ := fetch(t, "GET", base+"/view", "", "Host", "evil.example"); code != http.StatusForbidden {
 		t.Errorf("a name that somebody points at this machine: %d", code)
 	}
 	if code, _ := fetch(t, "POST", base+"/run", `{"line":"dbsize"}`, "Origin", "http://evil.example", "Sec-Fetch-Site", "cross-site"); code != http.StatusForbidden {
 		t.Errorf("a command from another page: %d", code)
 	}
-	_, base = paged(t, "secret")
+	_, base = startWithConsole(t, "secret")
 	for _, path := range []string{"/view", "/live", "/past?step=1", "/log", "/commands"} {
 		if code, _ := fetch(t, "GET", base+path, ""); code != http.StatusUnauthorized {
 			t.Errorf("%s without a login: %d", path, code)
@@ -141,13 +141,13 @@ func TestConsoleGuard(t *testing.T) {
 // TestHotKeys: who is asked for most is known without anybody's asking, wherever it stands in a pipeline; and so is which
 // key takes long.
 func TestHotKeys(t *testing.T) {
-	g, base := paged(t, "")
-	c := dialLine(t, g)
+	g, base := startWithConsole(t, "")
+	c := dialRaw(t, g)
 	c.send("RPUSH long" + strings.Repeat(" x", 4000))
-	c.read("", ":4000 ", long)
+	c.read("", ":4000 ", longTimeout)
 	look := func(name string, ask func(i int)) {
 		want := `"hot":[{"name":"` + name + `"`
-		for end := time.Now().Add(long); ; {
+		for end := time.Now().Add(longTimeout); ; {
 			for i := range 300 {
 				ask(i)
 			}
@@ -160,24 +160,24 @@ func TestHotKeys(t *testing.T) {
 	}
 	look("often", func(i int) {
 		c.send(fmt.Sprintf("GET first; GET often; GET k%d; GET often; GET j%d; GET often; GET i%d; GET often", i, i, i))
-		c.read("", strings.Repeat("$-1 ", 8), long)
+		c.read("", strings.Repeat("$-1 ", 8), longTimeout)
 	})
 	look("long", func(i int) {
 		c.send(fmt.Sprintf("GET often; LINDEX long 2000; LPOS long y; GET k%d", i))
-		c.read("", "$-1 $1 x $-1 $-1 ", long)
+		c.read("", "$-1 $1 x $-1 $-1 ", longTimeout)
 	})
 }
 
 // TestNames: which names take the memory is known after one walk, exactly.
-func TestNames(t *testing.T) {
-	g, base := paged(t, "")
-	c := dialLine(t, g)
+func TestKeyPatterns(t *testing.T) {
+	g, base := startWithConsole(t, "")
+	c := dialRaw(t, g)
 	for i := range 1000 {
 		c.send(fmt.Sprintf("SET user:%d 1; RPUSH queue:%d a", i, i))
-		c.read("", "+OK :1 ", long)
+		c.read("", "+OK :1 ", longTimeout)
 	}
 	want := `"patterns":[{"name":"queue:*","keys":1000,`
-	for end := time.Now().Add(long); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(longTimeout); ; time.Sleep(time.Millisecond) {
 		if _, text := fetch(t, "GET", base+"/names", ""); strings.Contains(text, want) && strings.Contains(text, `{"name":"user:*","keys":1000,`) {
 			return
 		} else if time.Now().After(end) {

@@ -17,7 +17,7 @@ func TestConsoleTokensDependOnTheClusterSecret(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg := founders(t, 1)[0]
+		cfg := bootstrapConfigs(t, 1)[0]
 		cfg.Cluster.Secret, cfg.RequirePass, cfg.Console.Port = secret, "password", 9121
 		g, err := server.Join(t.Context(), cfg)
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // copies makes a cluster keep so many copies, and waits until they are there.
-func copies(t testing.TB, nodes []*server.Gateway, n int) {
+func setReplicationFactor(t testing.TB, nodes []*server.Gateway, n int) {
 	t.Helper()
 	catalog := nodes[0].Server.Cluster.(interface {
 		SetSettings(ctx context.Context, pairs ...string) error
@@ -38,7 +38,7 @@ func copies(t testing.TB, nodes []*server.Gateway, n int) {
 }
 
 // atRest waits until a node has its share of the shards, and has got no new directory for a second.
-func atRest(t testing.TB, g *server.Gateway) {
+func awaitStableTopology(t testing.TB, g *server.Gateway) {
 	t.Helper()
 	var last *topology.Topology
 	var since time.Time
@@ -57,7 +57,7 @@ func atRest(t testing.TB, g *server.Gateway) {
 }
 
 // change changes all kinds of keys, on all nodes, some of them in transactions.
-func change(t testing.TB, c *redis.Client, seed uint64, times int) {
+func mutateKeys(t testing.TB, c *redis.Client, seed uint64, times int) {
 	r, ctx := rand.New(rand.NewPCG(seed, 5)), t.Context()
 	for i := range times {
 		k, v := r.IntN(300), r.IntN(1000)
@@ -72,9 +72,9 @@ func change(t testing.TB, c *redis.Client, seed uint64, times int) {
 }
 
 // TestCopiesCountAsMemory: what a node has of others counts towards its maxmemory.
-func TestCopiesCountAsMemory(t *testing.T) {
-	nodes, clients := members(t, 2)
-	copies(t, nodes, 2)
+func TestReplicasCountTowardMaxMemory(t *testing.T) {
+	nodes, clients := startCluster(t, 2)
+	setReplicationFactor(t, nodes, 2)
 	const keys, size = 4000, 1000
 	for i := range keys {
 		if err := clients[0].Set(t.Context(), fmt.Sprint("k", i), make([]byte, size), 0).Err(); err != nil {
@@ -96,8 +96,8 @@ func TestCopiesCountAsMemory(t *testing.T) {
 }
 
 // TestCopiesNeedRoom: a copy is made only where it fits, and given up once it has outgrown that. Its owner goes on.
-func TestCopiesNeedRoom(t *testing.T) {
-	nodes, clients := members(t, 3)
+func TestReplicasNeedMemoryHeadroom(t *testing.T) {
+	nodes, clients := startCluster(t, 3)
 	const mb = 1 << 20
 	c, d := clients[0], nodes[0].Node.Env.Topology.Load()
 	eventually(t, "the shards are spread", func() bool {
@@ -109,7 +109,7 @@ func TestCopiesNeedRoom(t *testing.T) {
 		return slices.Max(owned[1:])-slices.Min(owned[1:]) <= 1
 	})
 	next := placement.Replicas(d.Members, d.Self, 1)[0]
-	partner := nodes[slices.IndexFunc(nodes, func(g *server.Gateway) bool { return g.Node.Env.Topology.Load().Self == next })].Node.Env.Memory
+	replicaMemory := nodes[slices.IndexFunc(nodes, func(g *server.Gateway) bool { return g.Node.Env.Topology.Load().Self == next })].Node.Env.Memory
 	key := func(of topology.MemberNumber, i int) string {
 		for tag := 0; ; tag++ {
 			if k := fmt.Sprint("{", tag, "}", i); d.Assignments[nodes[0].Node.Env.ShardOf([]byte(k))].Primary == of {
@@ -118,57 +118,57 @@ func TestCopiesNeedRoom(t *testing.T) {
 		}
 	}
 	write := func(of topology.MemberNumber, i int) { expect(t, c, "1048576", "SETRANGE", key(of, i), mb-1, "x") }
-	copied := func(n topology.MemberNumber) bool {
+	replicated := func(n topology.MemberNumber) bool {
 		return nodes[0].Node.Env.Topology.Load().Member(n).InSync[0].Member != 0
 	}
-	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1, "maxmemory", partner.Used()+160*mb)
-	eventually(t, "there are no copies", func() bool { return !copied(d.Self) && !copied(next) })
+	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 1, "maxmemory", replicaMemory.Used()+160*mb)
+	eventually(t, "there are no copies", func() bool { return !replicated(d.Self) && !replicated(next) })
 	for i := range 100 {
 		write(d.Self, i)
 		write(next, i)
 	}
 	expect(t, c, "OK", "CONFIG", "SET", "replication-factor", 2)
-	eventually(t, "the partner's own copy is made", func() bool { return copied(next) })
-	if copied(d.Self) || partner.Replicas.Load() > mb {
-		t.Fatalf("a copy of %d bytes is made where there is no room", partner.Replicas.Load())
+	eventually(t, "the partner's own copy is made", func() bool { return replicated(next) })
+	if replicated(d.Self) || replicaMemory.Replicas.Load() > mb {
+		t.Fatalf("a copy of %d bytes is made where there is no room", replicaMemory.Replicas.Load())
 	}
 	keys := 100
 	for ; keys > 10; keys-- {
 		expect(t, c, "1", "DEL", key(d.Self, keys-1))
 	}
-	eventually(t, "it is made where there is room", func() bool { return copied(d.Self) })
+	eventually(t, "it is made where there is room", func() bool { return replicated(d.Self) })
 	eventually(t, "it is given up", func() bool {
 		if keys < 140 {
 			write(d.Self, keys)
 			keys++
 		}
-		return !copied(d.Self)
+		return !replicated(d.Self)
 	})
-	eventually(t, "it is freed", func() bool { return partner.Replicas.Load() < mb })
+	eventually(t, "it is freed", func() bool { return replicaMemory.Replicas.Load() < mb })
 	write(d.Self, 0)
 	write(next, 0)
 }
 
 // TestDeposedHearsFirst: a node that has stood still learns of its takeover before its heir does. That it closes its shards must not reach the heir's copy.
-func TestDeposedHearsFirst(t *testing.T) {
-	nodes, _ := members(t, 2)
-	copies(t, nodes, 2)
-	owner, heir := nodes[0], nodes[1]
-	atRest(t, owner) // as calls of Follow must not overlap
-	before := owner.Node.Env.Topology.Load()
+func TestSupersededPrimaryKeepsReplicaIntact(t *testing.T) {
+	nodes, _ := startCluster(t, 2)
+	setReplicationFactor(t, nodes, 2)
+	primary, successor := nodes[0], nodes[1]
+	awaitStableTopology(t, primary) // as calls of Follow must not overlap
+	before := primary.Node.Env.Topology.Load()
 	d := *before
 	d.Epoch, d.Members, d.Assignments = d.Epoch+1000, slices.Clone(d.Members), slices.Clone(d.Assignments)
 	d.LocalMember().IncarnationID, d.LocalMember().Incarnation = d.LastIncarnationID+1, 0
 	for i := range d.Assignments {
-		d.Assignments[i].Primary = heir.Node.Env.Topology.Load().Self
+		d.Assignments[i].Primary = successor.Node.Env.Topology.Load().Self
 	}
-	owner.ApplyTopology(&d)
-	for _, h := range owner.Node.Env.Shards {
+	primary.ApplyTopology(&d)
+	for _, h := range primary.Node.Env.Shards {
 		h.Call(func(*engine.Engine) {})
 	}
-	owner.Log().Flush()
+	primary.Log().Flush()
 	time.Sleep(100 * time.Millisecond) // for what must not come
-	has, err := heir.TakeCopy(before.LocalMember().IncarnationID)
+	has, err := successor.PromoteReplica(before.LocalMember().IncarnationID)
 	if err != nil || has == nil {
 		t.Fatal("there is no copy: ", err)
 	}
@@ -179,13 +179,13 @@ func TestDeposedHearsFirst(t *testing.T) {
 }
 
 // TestCopies: after any load each node's partner has its shards exactly.
-func TestCopies(t *testing.T) {
-	nodes, clients := members(t, 2)
-	change(t, clients[0], 1, 500)
-	copies(t, nodes, 2)
+func TestReplicasMatchPrimaries(t *testing.T) {
+	nodes, clients := startCluster(t, 2)
+	mutateKeys(t, clients[0], 1, 500)
+	setReplicationFactor(t, nodes, 2)
 	var all sync.WaitGroup
 	for i := range 4 {
-		all.Go(func() { change(t, clients[i%2], uint64(i+2), 1500) })
+		all.Go(func() { mutateKeys(t, clients[i%2], uint64(i+2), 1500) })
 	}
 	all.Wait()
 	time.Sleep(200 * time.Millisecond) // keys go on to expire
@@ -195,7 +195,7 @@ func TestCopies(t *testing.T) {
 			g.Log().Flush()
 			return g.Log().Committed() == g.Log().Last()
 		})
-		has, err := nodes[1-i].TakeCopy(d.Members[i].IncarnationID)
+		has, err := nodes[1-i].PromoteReplica(d.Members[i].IncarnationID)
 		if err != nil || has == nil {
 			t.Fatal("there is no copy: ", err)
 		}

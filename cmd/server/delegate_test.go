@@ -14,13 +14,13 @@ import (
 
 // TestCallsAreSentWhole: a command on several keys, or a script, whose keys are all on one
 // other node is carried out there in one step. What cannot be is done as a saga, once.
-func TestCallsAreSentWhole(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+func TestCallsAreDelegated(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		const incr = "return redis.call('INCR', KEYS[1])"
 		at := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte("limiter")))
-		owner := at % len(nodes)
+		primary := at % len(nodes)
 		commands := func() uint64 {
-			h := nodes[owner].Node.Env.Shards[at]
+			h := nodes[primary].Node.Env.Shards[at]
 			for !h.Mailbox.TryLockSpin() {
 			}
 			defer h.Mailbox.Unlock()
@@ -28,7 +28,7 @@ func TestCallsAreSentWhole(t *testing.T) {
 		}
 		other := 0
 		for key := "x"; ; key += "x" { // on another node than the limiter
-			if shard := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte(key))); shard%len(nodes) != owner {
+			if shard := nodes[0].Node.Env.Slots.Shard(slot.Of([]byte(key))); shard%len(nodes) != primary {
 				expect(t, clients[0], "OK", "SET", key, 0)
 				for i, c := range clients {
 					// A script finds a key that it has not named, on another node.
@@ -62,12 +62,12 @@ func TestCallsAreSentWhole(t *testing.T) {
 
 // TestCallsAreCountedWhereTheClientIs: INFO has what a script or a transaction has called and what has failed there, whichever
 // node has run it.
-func TestCallsAreCountedWhereTheClientIs(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+func TestCallsAreCountedOnClientNode(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		expect(t, clients[0], "OK", "CONFIG", "RESETSTAT")
 		for _, key := range keysOn(nodes, 0) {
 			expect(t, clients[0], "OK", "EVAL", "redis.call('SET', KEYS[1], 'a') redis.pcall('INCR', KEYS[1]) return redis.call('SET', KEYS[1], 'b')", 1, key)
-			w := dialWire(t, nodes[0])
+			w := dialRESP(t, nodes[0])
 			w.send("MULTI", "GET "+key, "LPOP "+key, "EXEC", "PING")
 			w.expect("+OK", "+QUEUED", "+QUEUED", "b -WRONGTYPE Operation against a key holding the wrong kind of value", "+PONG")
 		}

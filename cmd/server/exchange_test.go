@@ -13,7 +13,7 @@ import (
 )
 
 // values makes commands that give a key a random value of each type.
-func values(r *rand.Rand) (all [][]any) {
+func randomValues(r *rand.Rand) (all [][]any) {
 	text := func() string {
 		switch r.IntN(5) {
 		case 0:
@@ -56,18 +56,18 @@ func values(r *rand.Rand) (all [][]any) {
 }
 
 // beside starts three nodes, one of which is used, and a redis-server.
-func beside(t *testing.T) (troupes, redises *redis.Client) {
+func startWithRedis(t *testing.T) (troupeClient, redisClient *redis.Client) {
 	t.Helper()
 	real := target.StartRedis(t, "--enable-debug-command", "yes")
-	_, clients := troupe(t, 3, 16, false)
-	redises = redis.NewClient(&redis.Options{Addr: real.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: memberPatience})
-	t.Cleanup(func() { redises.Close() })
-	return clients[0], redises
+	_, clients := startStaticCluster(t, 3, 16, false)
+	redisClient = redis.NewClient(&redis.Options{Addr: real.Addr, Protocol: 2, MaxRetries: -1, ReadTimeout: clusterTimeout})
+	t.Cleanup(func() { redisClient.Close() })
+	return clients[0], redisClient
 }
 
 // TestPayloadsAreExchanged: a redis-server takes our payloads, and we take its, for the same values in the same encodings.
-func TestPayloadsAreExchanged(t *testing.T) {
-	ours, theirs := beside(t)
+func TestDumpPayloadsAreCompatible(t *testing.T) {
+	ours, theirs := startWithRedis(t)
 	ctx := t.Context()
 	restore := func(from *redis.Client, key string, to *redis.Client, as string) {
 		t.Helper()
@@ -80,7 +80,7 @@ func TestPayloadsAreExchanged(t *testing.T) {
 		}
 	}
 	for seed := range uint64(8) {
-		for _, command := range values(rand.New(rand.NewPCG(seed, 1))) {
+		for _, command := range randomValues(rand.New(rand.NewPCG(seed, 1))) {
 			key := command[1].(string)
 			for _, c := range []*redis.Client{ours, theirs} {
 				if err := c.Do(ctx, "DEL", key).Err(); err != nil {
@@ -107,9 +107,9 @@ func TestPayloadsAreExchanged(t *testing.T) {
 
 // TestMigrate: keys move to a redis-server and back, with their time to live.
 func TestMigrate(t *testing.T) {
-	ours, theirs := beside(t)
+	ours, theirs := startWithRedis(t)
 	ctx := t.Context()
-	all := values(rand.New(rand.NewPCG(7, 7)))
+	all := randomValues(rand.New(rand.NewPCG(7, 7)))
 	keys := []any{}
 	for _, command := range all {
 		if err := ours.Do(ctx, command...).Err(); err != nil {
@@ -162,8 +162,8 @@ func TestMigrate(t *testing.T) {
 }
 
 // TestMigrateKeepsOthersServed: while the target is silent, its key waits and the node serves all others.
-func TestMigrateKeepsOthersServed(t *testing.T) {
-	_, clients := troupe(t, 1, 1, false)
+func TestMigrateBlocksOnlyItsKeys(t *testing.T) {
+	_, clients := startStaticCluster(t, 1, 1, false)
 	ours, ctx := clients[0], t.Context()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -49,7 +49,7 @@ func wantError(t *testing.T, c *redis.Client, want reply.Error, args ...any) {
 // TestReplyLimit sends requests that multiply stored data, both to the node that has the key and to another one.
 func TestReplyLimit(t *testing.T) {
 	t.Parallel()
-	nodes, clients := troupe(t, 2, 4, false)
+	nodes, clients := startStaticCluster(t, 2, 4, false)
 	configureAll(t, nodes, "proto-max-reply-len", "1mb")
 	value, c := strings.Repeat("v", 100<<10), clients[0]
 	keys := keysOn(nodes, 0)
@@ -100,7 +100,7 @@ func TestReplyLimit(t *testing.T) {
 // TestReplyLimitLosesNoData checks that large values stay readable, and that a write either returns its reply or is undone.
 func TestReplyLimitLosesNoData(t *testing.T) {
 	t.Parallel()
-	nodes, clients := troupe(t, 2, 4, false)
+	nodes, clients := startStaticCluster(t, 2, 4, false)
 	configureAll(t, nodes, "proto-max-reply-len", "1mb")
 	value, keys := strings.Repeat("v", 1200<<10), keysOn(nodes, 0)
 	for _, c := range clients {
@@ -137,7 +137,7 @@ func TestForwardedPipelineHasBackpressure(t *testing.T) {
 	t.Parallel()
 	const rounds, size = 300, 256 << 10
 	for _, read := range []string{"GET %s", "MGET %[1]s{x} %[1]s{x}missing"} {
-		nodes, clients := troupe(t, 2, 4, false)
+		nodes, clients := startStaticCluster(t, 2, 4, false)
 		tag := "{" + keysOn(nodes, 0)[1] + "}"
 		var pipeline strings.Builder
 		for i := range rounds {
@@ -163,7 +163,7 @@ func TestForwardedPipelineHasBackpressure(t *testing.T) {
 		if n := count(); n > rounds/2 {
 			t.Errorf("%s: %d of %d replies were produced for a client that has read none", read, n, rounds)
 		}
-		_ = conn.SetReadDeadline(time.Now().Add(memberPatience))
+		_ = conn.SetReadDeadline(time.Now().Add(clusterTimeout))
 		for in, next := bufio.NewReader(conn), 1; next <= rounds; {
 			switch line, err := in.ReadString('\n'); {
 			case err != nil || line[0] == '-':
@@ -183,7 +183,7 @@ func TestForwardedPipelineHasBackpressure(t *testing.T) {
 func TestCostlyRequestsAreRefused(t *testing.T) {
 	skipLargeRequests(t)
 	t.Parallel()
-	nodes, clients := troupe(t, 2, 4, false)
+	nodes, clients := startStaticCluster(t, 2, 4, false)
 	configureAll(t, nodes, "maxmemory", "1gb")
 	configureAll(t, nodes, "proto-max-bulk-len", "4gb")
 	configureAll(t, nodes, "proto-max-reply-len", "1mb")
@@ -228,7 +228,7 @@ func TestCostlyRequestsAreRefused(t *testing.T) {
 
 func TestSentinelEventsCannotBeForged(t *testing.T) {
 	t.Parallel()
-	nodes, clients := troupe(t, 2, 4, false)
+	nodes, clients := startStaticCluster(t, 2, 4, false)
 	const reserved, forged = "reserved for Sentinel events", "mymaster 127.0.0.1 1 127.0.0.1 2"
 	for _, c := range clients {
 		for _, channel := range []string{"+switch-master", "+sdown", "-odown", "+slave-reconf-done"} {
@@ -241,9 +241,9 @@ func TestSentinelEventsCannotBeForged(t *testing.T) {
 }
 
 // TestUnauthenticatedClientsMakeRoom checks that strangers can neither fill maxclients nor stay connected.
-func TestUnauthenticatedClientsMakeRoom(t *testing.T) {
+func TestUnauthenticatedClientsAreEvicted(t *testing.T) {
 	t.Parallel()
-	g, _ := paged(t, "secret")
+	g, _ := startWithConsole(t, "secret")
 	configureAll(t, []*server.Gateway{g}, "maxclients", "4")
 	var strangers []net.Conn
 	for range 4 {
@@ -261,7 +261,7 @@ func TestUnauthenticatedClientsMakeRoom(t *testing.T) {
 	id := resultOf(t, c, "CLIENT", "ID")
 	g.Server.ReapIdle(time.Now().Add(time.Minute).UnixMilli())
 	for _, conn := range strangers {
-		_ = conn.SetReadDeadline(time.Now().Add(memberPatience))
+		_ = conn.SetReadDeadline(time.Now().Add(clusterTimeout))
 		if _, err := io.ReadAll(conn); err != nil {
 			t.Errorf("a client that never authenticated is still connected: %v", err)
 		}

@@ -20,11 +20,11 @@ import (
 func TestLoading(t *testing.T) {
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprint("portable-", portable), func(t *testing.T) {
-			configs := founders(t, 2)
+			configs := bootstrapConfigs(t, 2)
 			configs[0].Port, configs[0].Portable = gossipPorts(t, 1)[0], portable
 			joined := make(chan *server.Gateway, 2)
 			join := func(cfg server.Config) {
-				ctx, cancel := context.WithTimeout(t.Context(), memberPatience) // the other one may have failed
+				ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout) // the other one may have failed
 				defer cancel()
 				g, err := server.Join(ctx, cfg)
 				if err != nil {
@@ -36,7 +36,7 @@ func TestLoading(t *testing.T) {
 			var refused, served sync.WaitGroup
 			for i := range 8 {
 				refused.Add(1)
-				served.Go(func() { askEarly(t, fmt.Sprint("127.0.0.1:", configs[0].Port), i, refused.Done) })
+				served.Go(func() { retryUntilServed(t, fmt.Sprint("127.0.0.1:", configs[0].Port), i, refused.Done) })
 			}
 			refused.Wait()
 			go join(configs[1])
@@ -52,12 +52,12 @@ func TestLoading(t *testing.T) {
 
 // askEarly is a client that tries until it is served. It calls refused when it was told
 // that the node loads.
-func askEarly(t *testing.T, addr string, i int, refused func()) {
-	c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1 + i%2, MaxRetries: -1, ReadTimeout: memberPatience})
+func retryUntilServed(t *testing.T, addr string, i int, refused func()) {
+	c := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1 + i%2, MaxRetries: -1, ReadTimeout: clusterTimeout})
 	defer c.Close()
 	told := sync.OnceFunc(refused)
 	defer told()
-	for end := time.Now().Add(memberPatience); ; {
+	for end := time.Now().Add(clusterTimeout); ; {
 		err := c.Set(t.Context(), fmt.Sprint("k", i), i, 0).Err()
 		switch {
 		case err == nil:
@@ -80,8 +80,8 @@ func askEarly(t *testing.T, addr string, i int, refused func()) {
 
 // TestPageWhileLoading: the page and the metrics answer while the node waits for others, and while it gets its shards.
 // The race detector watches that.
-func TestPageWhileLoading(t *testing.T) {
-	configs := founders(t, 2)
+func TestConsoleWhileLoading(t *testing.T) {
+	configs := bootstrapConfigs(t, 2)
 	port := gossipPorts(t, 1)[0]
 	configs[0].Console, configs[0].Logger = server.ConsoleConfig{Port: port, Explicit: true}, slog.New(slog.DiscardHandler)
 	joined := make(chan *server.Gateway, 2)
@@ -102,7 +102,7 @@ func TestPageWhileLoading(t *testing.T) {
 		return r.StatusCode
 	}
 	go join(configs[0])
-	end := time.Now().Add(memberPatience)
+	end := time.Now().Add(clusterTimeout)
 	for status("/ready") != http.StatusServiceUnavailable && time.Now().Before(end) {
 		time.Sleep(time.Millisecond)
 	}

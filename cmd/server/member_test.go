@@ -17,7 +17,7 @@ import (
 )
 
 // memberPatience is what no test that goes well waits for.
-const memberPatience = 50 * time.Second
+const clusterTimeout = 50 * time.Second
 
 // gossipPorts returns ports that are free now, and not for the connections of others.
 func gossipPorts(t testing.TB, n int) (ports []int) {
@@ -32,9 +32,9 @@ func gossipPorts(t testing.TB, n int) (ports []int) {
 }
 
 // members starts n nodes that become one cluster.
-func members(t testing.TB, n int) (nodes []*server.Gateway, clients []*redis.Client) {
+func startCluster(t testing.TB, n int) (nodes []*server.Gateway, clients []*redis.Client) {
 	t.Helper()
-	nodes, clients = maxIdleChunks(t, founders(t, n))
+	nodes, clients = maxIdleChunks(t, bootstrapConfigs(t, n))
 	for _, g := range nodes {
 		t.Cleanup(g.Stop)
 	}
@@ -47,7 +47,7 @@ func maxIdleChunks(t testing.TB, configs []server.Config) (nodes []*server.Gatew
 	n := len(configs)
 	nodes, clients = make([]*server.Gateway, n), make([]*redis.Client, n)
 	errs := make([]error, n)
-	ctx, cancel := context.WithTimeout(t.Context(), memberPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), clusterTimeout)
 	defer cancel()
 	var wait sync.WaitGroup
 	for i := range n {
@@ -59,7 +59,7 @@ func maxIdleChunks(t testing.TB, configs []server.Config) (nodes []*server.Gatew
 			t.Errorf("node %d: %v", i+1, errs[i])
 			continue
 		}
-		clients[i] = redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+		clients[i] = redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 		t.Cleanup(func() { clients[i].Close() })
 	}
 	if t.Failed() {
@@ -69,7 +69,7 @@ func maxIdleChunks(t testing.TB, configs []server.Config) (nodes []*server.Gatew
 }
 
 // founders returns what n nodes are started with that found a cluster.
-func founders(t testing.TB, n int) (configs []server.Config) {
+func bootstrapConfigs(t testing.TB, n int) (configs []server.Config) {
 	ports := gossipPorts(t, 2*n)
 	var join []string
 	for i := range n {
@@ -102,7 +102,7 @@ func status(t testing.TB, c *redis.Client) *session.ClusterStatus {
 
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(memberPatience); !ok(); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(clusterTimeout); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("waited for " + what)
 		}
@@ -110,8 +110,8 @@ func eventually(t testing.TB, what string, ok func() bool) {
 }
 
 // TestFrailty: a node without a folder does not come back with its vote, so nobody is told to wait for that.
-func TestFrailty(t *testing.T) {
-	nodes, _ := members(t, 2)
+func TestQuorumWarning(t *testing.T) {
+	nodes, _ := startCluster(t, 2)
 	if got := nodes[0].QuorumWarning(); !strings.Contains(got, "cluster recover") {
 		t.Error(got)
 	}
@@ -119,8 +119,8 @@ func TestFrailty(t *testing.T) {
 
 // TestMembers: three nodes that were told of each other are one Redis; each knows how
 // all are, settings reach all, and one that leaves takes nothing with it.
-func TestMembers(t *testing.T) {
-	nodes, clients := members(t, 3)
+func TestClusterMembership(t *testing.T) {
+	nodes, clients := startCluster(t, 3)
 	const keys = 300
 	for i := range keys {
 		if err := clients[i%3].Set(t.Context(), fmt.Sprint("k", i), i, 0).Err(); err != nil {

@@ -46,17 +46,17 @@ func countedMemory(t *testing.T, c *redis.Client) int64 {
 func TestOverheadEvictsNothing(t *testing.T) {
 	t.Parallel()
 	const keys, size, limit = 1000, 2000, 3 << 20
-	nodes, clients := troupe(t, 1, 4, false)
+	nodes, clients := startStaticCluster(t, 1, 4, false)
 	c := clients[0]
 	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "allkeys-lru")
 	setKeys(t, c, keys, size)
 
-	dialWire(t, nodes[0]).send("PSYNC ? -1")
+	dialRESP(t, nodes[0]).send("PSYNC ? -1")
 	eventually(t, "changes to pile up for the downstream server", func() bool {
 		setKeys(t, c, keys, size)
 		return info(t, c, "mem_clients_slaves") > 2*limit
 	})
-	queuing := dialWire(t, nodes[0])
+	queuing := dialRESP(t, nodes[0])
 	queuing.send("MULTI")
 	queuing.expect("+OK")
 	for range 2 * limit / 50_000 {
@@ -78,7 +78,7 @@ func TestOverheadEvictsNothing(t *testing.T) {
 // arguments must not get around it.
 func TestClientMemoryIsBounded(t *testing.T) {
 	t.Parallel()
-	nodes, clients := troupe(t, 1, 4, false)
+	nodes, clients := startStaticCluster(t, 1, 4, false)
 	expect(t, clients[0], "OK", "CONFIG", "SET", "maxmemory", "1mb")
 	if limit := nodes[0].Node.Env.Config.Load().MaxClients; limit != 64<<20 {
 		t.Errorf("clients may use %d bytes", limit)
@@ -91,9 +91,9 @@ func TestClientMemoryIsBounded(t *testing.T) {
 		{"PING", "CLIENT TRACKING ON BCAST PREFIX", long},
 		{"MULTI", "DEL", strings.Repeat(` ""`, 2000)},
 	} {
-		w := dialWire(t, nodes[0])
+		w := dialRESP(t, nodes[0])
 		w.send(tc.first)
-		w.one()
+		w.readReply()
 		for i := range 30 {
 			if _, err := fmt.Fprintf(w, "%s %d:%s\r\n", tc.command, i, tc.rest); err != nil {
 				break
@@ -101,7 +101,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 			if _, err := w.in.Peek(1); err != nil {
 				break
 			}
-			w.one()
+			w.readReply()
 		}
 		eventually(t, "the client to be evicted: "+tc.command, func() bool {
 			return info(t, clients[0], "evicted_clients") > int64(evicted)
@@ -112,7 +112,7 @@ func TestClientMemoryIsBounded(t *testing.T) {
 // A deleted value that is still being freed must not make the next write fail.
 func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 	t.Parallel()
-	_, clients := troupe(t, 1, 4, false)
+	_, clients := startStaticCluster(t, 1, 4, false)
 	c := clients[0]
 	expect(t, c, "OK", "CONFIG", "SET", "maxmemory", "2mb")
 	for _, command := range []string{"RPUSH", "SADD", "HSET"} {
@@ -134,7 +134,7 @@ func TestWritesAreAcceptedRightAfterDelete(t *testing.T) {
 }
 
 // settledOn waits until the cluster has this many nodes with equal shares of the shards, all of which are replicated.
-func settledOn(t *testing.T, g *server.Gateway, nodes int) {
+func awaitBalanced(t *testing.T, g *server.Gateway, nodes int) {
 	t.Helper()
 	eventually(t, "the shards to be balanced and replicated", func() bool {
 		d, owned := g.Node.Env.Topology.Load(), map[topology.MemberNumber]int{}
@@ -152,7 +152,7 @@ func settledOn(t *testing.T, g *server.Gateway, nodes int) {
 func TestMaintenanceEvictsNothing(t *testing.T) {
 	t.Parallel()
 	const keys = 3000
-	configs := founders(t, 4)
+	configs := bootstrapConfigs(t, 4)
 	for i := range configs {
 		configs[i].Cluster.Expect, configs[i].Cluster.ReplicationFactor = 3, 2
 	}
@@ -162,7 +162,7 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 		t.Cleanup(g.Stop)
 	}
 	c := clients[0]
-	settledOn(t, nodes[0], 3)
+	awaitBalanced(t, nodes[0], 3)
 	setKeys(t, c, keys, 1000)
 	var most int64
 	eventually(t, "the replicas to be counted", func() bool {
@@ -198,14 +198,14 @@ func TestMaintenanceEvictsNothing(t *testing.T) {
 	read() // INFO does not see these before the shards move.
 
 	fourth, _ := maxIdleChunks(t, configs[3:])
-	settledOn(t, nodes[0], 4)
+	awaitBalanced(t, nodes[0], 4)
 	check("after the join", 400)
 	read()
 	check("with four nodes", 600)
 
 	fourth[0].Stop()
 	eventually(t, "the failover", func() bool { return do(t, c, "DBSIZE") == fmt.Sprint(keys) })
-	settledOn(t, nodes[0], 3)
+	awaitBalanced(t, nodes[0], 3)
 	check("after the failover", 600)
 
 	expect(t, c, "OK", "CONFIG", "RESETSTAT")
@@ -240,7 +240,7 @@ func TestContainerLimitGivesDefaultMaxMemory(t *testing.T) {
 // A shard whose arena is full refuses writes of every kind before it changes anything, and keeps serving.
 func TestFullShardRefusesWrites(t *testing.T) {
 	t.Parallel()
-	nodes, clients := troupe(t, 2, 4, false)
+	nodes, clients := startStaticCluster(t, 2, 4, false)
 	env, oom := nodes[0].Node.Env, string(reply.ErrShardFull)
 	shard := env.ShardOf([]byte("{full}"))
 	nodes[shard%2].Node.Env.Shards[shard].Call(func(e *engine.Engine) { e.KS.Arena.SetMaxPages(64) })
@@ -264,7 +264,7 @@ func TestFullShardRefusesWrites(t *testing.T) {
 		if got := do(t, c, "EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, "{full}new"); !strings.HasPrefix(got, oom) {
 			t.Errorf("a script at node %d: %s", i, got)
 		}
-		w := dialWire(t, nodes[i])
+		w := dialRESP(t, nodes[i])
 		w.send("MULTI", "SET {full}new v", "DISCARD")
 		w.expect("+OK", "-"+oom, "+OK")
 		expect(t, c, "4000", "STRLEN", "{full}0")

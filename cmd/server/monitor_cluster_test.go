@@ -11,7 +11,7 @@ import (
 )
 
 // monitoring sends MONITOR, and returns a function that reads so many lines: without their times and ports, sorted.
-func monitoring(t *testing.T, addr net.Addr) (lines func(n int) string) {
+func startMonitor(t *testing.T, addr net.Addr) (lines func(n int) string) {
 	t.Helper()
 	c, err := net.Dial("tcp", addr.String())
 	if err != nil {
@@ -43,15 +43,15 @@ func monitoring(t *testing.T, addr net.Addr) (lines func(n int) string) {
 
 // TestMonitorOfAllNodes: at the plain port MONITOR shows the commands of all nodes' clients, also what scripts call on
 // other nodes; at the port of a Redis Cluster those of this node.
-func TestMonitorOfAllNodes(t *testing.T) {
-	nodes, clients := troupe(t, 3, 6, false)
+func TestClusterWideMonitor(t *testing.T) {
+	nodes, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	for _, c := range clients { // what a client says first is seen, too
 		if err := c.Ping(ctx).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	all, one := monitoring(t, nodes[0].Addr()), monitoring(t, nodes[1].ClusterModeAddr())
+	all, one := startMonitor(t, nodes[0].Addr()), startMonitor(t, nodes[1].ClusterModeAddr())
 	for i, c := range clients {
 		if err := c.Set(ctx, fmt.Sprint("k", i), "v", 0).Err(); err != nil {
 			t.Fatal(err)
@@ -71,8 +71,8 @@ func TestMonitorOfAllNodes(t *testing.T) {
 		if got := all(2); got != want {
 			t.Errorf("of a script it shows\n%s\nwant\n%s", got, want)
 		}
-		for _, words := range [][]any{{"multi"}, {"exists", key}, {"exec"}} {
-			if err := clients[2].Do(ctx, words...).Err(); err != nil {
+		for _, args := range [][]any{{"multi"}, {"exists", key}, {"exec"}} {
+			if err := clients[2].Do(ctx, args...).Err(); err != nil {
 				t.Fatal(err)
 			}
 		}

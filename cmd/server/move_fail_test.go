@@ -15,7 +15,7 @@ import (
 )
 
 // fill puts keys into all shards, and returns how many.
-func (s *stage) fill(n int) int {
+func (s *moveRig) fill(n int) int {
 	s.t.Helper()
 	ctx := s.t.Context()
 	for i := 0; i < n; i += 1000 {
@@ -31,7 +31,7 @@ func (s *stage) fill(n int) int {
 }
 
 // has checks that all is there that was filled in.
-func (s *stage) has(n int) {
+func (s *moveRig) expectKeys(n int) {
 	s.t.Helper()
 	for i, c := range s.clients {
 		if got := c.DBSize(s.t.Context()).Val(); got != int64(n) {
@@ -43,16 +43,16 @@ func (s *stage) has(n int) {
 // Moves that the catalog ends at any time, as it does when a target is started again,
 // leave the shard where it was, with all that it had, and serving.
 func TestMovesAborted(t *testing.T) {
-	s := newStage(t, 3, 16)
+	s := newMoveRig(t, 3, 16)
 	n := s.fill(20_000)
-	l := newLoad(s)
+	l := newWorkload(s)
 	stop := make(chan struct{})
 	var moving sync.WaitGroup
 	moving.Go(func() { s.shuffle(10*time.Millisecond, stop) })
 	moves := func() (commit, abort int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.commit, s.abort
+		return s.commits, s.aborts
 	}
 	for pause := 20 * time.Millisecond; ; pause += pause / 8 { // until some come to their end
 		time.Sleep(rand.N(pause))
@@ -63,7 +63,7 @@ func TestMovesAborted(t *testing.T) {
 	}
 	close(stop)
 	moving.Wait()
-	l.end()
+	l.stopAndVerify()
 	for i := 0; i < n; i += 97 {
 		if v := s.clients[i%3].Get(t.Context(), fmt.Sprint("filled", i)).Val(); len(v) != 100 {
 			t.Fatalf("filled%d has %d bytes", i, len(v))
@@ -74,8 +74,8 @@ func TestMovesAborted(t *testing.T) {
 // A move goes on when the streams between its ends have broken. Of commands that were
 // on their way nobody knows whether they were carried out, and no others are lost or
 // done twice.
-func TestMovesOverBrokenStreams(t *testing.T) {
-	s := newStage(t, 3, 16)
+func TestMovesOverBrokenConnections(t *testing.T) {
+	s := newMoveRig(t, 3, 16)
 	n := s.fill(50_000)
 	stop := make(chan struct{})
 	var done sync.WaitGroup
@@ -103,7 +103,7 @@ func TestMovesOverBrokenStreams(t *testing.T) {
 	for range 40 {
 		time.Sleep(rand.N(200 * time.Millisecond))
 		from := rand.IntN(3)
-		s.nodes[from].Sever(topology.MemberNumber((from+1+rand.IntN(2))%3 + 1))
+		s.nodes[from].BreakConns(topology.MemberNumber((from+1+rand.IntN(2))%3 + 1))
 	}
 	close(stop)
 	done.Wait()
@@ -114,19 +114,19 @@ func TestMovesOverBrokenStreams(t *testing.T) {
 			t.Errorf("count%d is %d, want %d to %d", i, got, sure[i].Load(), tried[i].Load())
 		}
 	}
-	s.has(n + len(tried))
-	if t.Logf("%d moves, %d given up", s.commit, s.abort); s.commit == 0 {
+	s.expectKeys(n + len(tried))
+	if t.Logf("%d moves, %d given up", s.commits, s.aborts); s.commits == 0 {
 		t.Error("no move came to its end")
 	}
 }
 
 // A shard whose move is not decided in time is not served, by nobody, until it is.
 func TestMoveUndecided(t *testing.T) {
-	s := newStage(t, 2, 2)
+	s := newMoveRig(t, 2, 2)
 	n := s.fill(2000)
 	key := s.keyAt(1, "key")
 	s.mu.Lock()
-	s.deaf = true
+	s.dropProposals = true
 	s.mu.Unlock()
 	s.begin(s.shardOf(key), 2)
 	s.eventually("the source gives up", func() bool {
@@ -141,29 +141,29 @@ func TestMoveUndecided(t *testing.T) {
 	case <-time.After(100 * time.Millisecond):
 	}
 	s.mu.Lock()
-	s.deaf = false
+	s.dropProposals = false
 	s.mu.Unlock()
 	s.settle()
 	if err := <-set; err != nil {
 		t.Error(err)
 	}
-	if s.abort != 1 || s.assigned(s.shardOf(key)).Primary != 1 {
+	if s.aborts != 1 || s.assigned(s.shardOf(key)).Primary != 1 {
 		t.Errorf("it is at %+v", s.assigned(s.shardOf(key)))
 	}
-	s.has(n + 1)
-	s.carry(s.shardOf(key), 2)
-	s.has(n + 1)
+	s.expectKeys(n + 1)
+	s.moveShard(s.shardOf(key), 2)
+	s.expectKeys(n + 1)
 }
 
 // A shard that is lost with its owner's process in the middle of a move opens empty
 // where the catalog says, and nothing of the move is left.
-func TestMoveOfWhatIsLost(t *testing.T) {
-	for _, heir := range []topology.MemberNumber{1, 2, 3} {
-		t.Run(fmt.Sprint(heir), func(t *testing.T) {
-			s := newStage(t, 3, 3)
+func TestMoveOfLostShard(t *testing.T) {
+	for _, successor := range []topology.MemberNumber{1, 2, 3} {
+		t.Run(fmt.Sprint(successor), func(t *testing.T) {
+			s := newMoveRig(t, 3, 3)
 			s.fill(3000)
 			s.mu.Lock()
-			s.deaf = true // it gets as far as it can
+			s.dropProposals = true // it gets as far as it can
 			s.mu.Unlock()
 			s.begin(0, 2)
 			s.eventually("the target has everything", func() bool {
@@ -172,7 +172,7 @@ func TestMoveOfWhatIsLost(t *testing.T) {
 			})
 			s.change(func(d *topology.Topology) {
 				p := &d.Assignments[0]
-				p.Primary, p.Epoch, p.LostAt, p.MoveTarget, p.MoveID = heir, p.Epoch+1, time.Now().UnixMilli(), 0, 0
+				p.Primary, p.Epoch, p.LostAt, p.MoveTarget, p.MoveID = successor, p.Epoch+1, time.Now().UnixMilli(), 0, 0
 			})
 			s.settle()
 			for i := range 3000 {
@@ -181,21 +181,21 @@ func TestMoveOfWhatIsLost(t *testing.T) {
 					t.Fatalf("%s of shard %d is lost: %v", key, s.shardOf(key), lost)
 				}
 			}
-			s.clients[2].Set(t.Context(), s.keyAt(heir, "new"), 1, 0)
+			s.clients[2].Set(t.Context(), s.keyAt(successor, "new"), 1, 0)
 			s.mu.Lock()
-			s.deaf = false
+			s.dropProposals = false
 			s.mu.Unlock()
-			s.carry(0, heir%3+1)
+			s.moveShard(0, successor%3+1)
 		})
 	}
 }
 
 // What is told of a move is true.
 func TestMoveStatus(t *testing.T) {
-	s := newStage(t, 2, 1)
+	s := newMoveRig(t, 2, 1)
 	s.fill(5000)
 	s.mu.Lock()
-	s.deaf = true
+	s.dropProposals = true
 	s.mu.Unlock()
 	move := s.begin(0, 2)
 	s.eventually("the target has everything", func() bool {
@@ -210,7 +210,7 @@ func TestMoveStatus(t *testing.T) {
 		t.Error("the target tells of it too")
 	}
 	s.mu.Lock()
-	s.deaf = false
+	s.dropProposals = false
 	s.mu.Unlock()
 	s.settle()
 	if len(s.nodes[0].Moves()) != 0 {
@@ -221,10 +221,10 @@ func TestMoveStatus(t *testing.T) {
 // A source whose target is taken to be down while the shard is sealed does not keep
 // its clients waiting: the move is given up at once.
 func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
-	s := newStage(t, 2, 16)
+	s := newMoveRig(t, 2, 16)
 	s.fill(1000)
 	s.mu.Lock()
-	s.deaf = true // so that the shard stays sealed
+	s.dropProposals = true // so that the shard stays sealed
 	s.mu.Unlock()
 	var index int
 	for s.assigned(index).Primary != 1 {
@@ -246,11 +246,11 @@ func TestMoveEndsWhenItsTargetIsSuspected(t *testing.T) {
 	}
 	s.nodes[0].Suspect(2, false)
 	s.mu.Lock()
-	s.deaf = false
+	s.dropProposals = false
 	s.mu.Unlock()
 	s.settle()
 	if p := s.assigned(index); p.Primary != 1 || p.MoveTarget != 0 {
 		t.Errorf("the shard is at %+v", p)
 	}
-	s.has(1000)
+	s.expectKeys(1000)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // pop waits at all queues.
-func (l *load) pop(ctx context.Context, c *redis.Client, who, _ int) error {
+func (l *workload) pop(ctx context.Context, c *redis.Client, who, _ int) error {
 	v, err := c.BLPop(ctx, time.Second, "queue0", "queue1", "queue2", "queue3", "queue4").Result()
 	if errors.Is(err, redis.Nil) {
 		return nil
@@ -29,18 +29,18 @@ func (l *load) pop(ctx context.Context, c *redis.Client, who, _ int) error {
 // Lists whose last elements are popped while their shards move lose nothing: what a
 // saga has taken out and puts back travels too.
 func TestPopsWhileMoving(t *testing.T) {
-	s := newStage(t, 3, 16)
-	l := newLoad(s)
+	s := newMoveRig(t, 3, 16)
+	l := newWorkload(s)
 	for i, c := range s.clients {
 		l.client(i, c, l.pop)
 	}
-	l.whileShuffled()
+	l.runWithMoves()
 }
 
 // Moves that race with the clients' coming, with pushes and with clients that give up
 // serve each client at most once and lose nothing.
 func TestBlockedRaces(t *testing.T) {
-	s := newStage(t, 3, 6)
+	s := newMoveRig(t, 3, 6)
 	stop := make(chan struct{})
 	var moving sync.WaitGroup
 	moving.Go(func() { s.shuffle(40*time.Millisecond, stop) })
@@ -48,12 +48,12 @@ func TestBlockedRaces(t *testing.T) {
 		key := fmt.Sprint("race", i%7)
 		got := pop(t.Context(), s.clients[i%3], 0, key, "never")
 		if i%2 == 0 {
-			s.waiting(s.clients[i%3], 1)
+			s.awaitBlocked(s.clients[i%3], 1)
 		}
 		if err := s.clients[(i+1)%3].RPush(t.Context(), key, i).Err(); err != nil {
 			t.Fatal(err)
 		}
-		s.served(got, key, fmt.Sprint(i))
+		s.expectServed(got, key, fmt.Sprint(i))
 	}
 	close(stop)
 	moving.Wait()
@@ -62,6 +62,6 @@ func TestBlockedRaces(t *testing.T) {
 		t.Errorf("%d keys are left", n)
 	}
 	for _, c := range s.clients {
-		s.waiting(c, 0)
+		s.awaitBlocked(c, 0)
 	}
 }

@@ -16,43 +16,43 @@ import (
 )
 
 // movePatience is how long tests wait for what must happen.
-const movePatience = 30 * time.Second
+const moveTimeout = 30 * time.Second
 
 // stage is nodes in this process and what stands for their catalog: it begins and
 // ends moves, and each node learns of it after a while, not of every state.
-type stage struct {
+type moveRig struct {
 	t       testing.TB
 	nodes   []*server.Gateway
 	clients []*redis.Client
 
-	mu     sync.Mutex
-	d      *topology.Topology
-	lag    time.Duration // at most, until a node learns
-	told   []chan struct{}
-	move   uint64
-	deaf   bool // proposals are lost
-	commit int
-	abort  int
-	done   sync.WaitGroup
-	ctx    context.Context
+	mu            sync.Mutex
+	d             *topology.Topology
+	lag           time.Duration // at most, until a node learns
+	updates       []chan struct{}
+	move          uint64
+	dropProposals bool // proposals are lost
+	commits       int
+	aborts        int
+	done          sync.WaitGroup
+	ctx           context.Context
 }
 
-func newStage(t testing.TB, n, shards int) *stage {
-	nodes, clients := troupe(t, n, shards, false)
+func newMoveRig(t testing.TB, n, shards int) *moveRig {
+	nodes, clients := startStaticCluster(t, n, shards, false)
 	for i, c := range clients {
 		o := *c.Options()
-		o.ReadTimeout = movePatience
+		o.ReadTimeout = moveTimeout
 		clients[i] = redis.NewClient(&o)
 		t.Cleanup(func() { clients[i].Close() })
 	}
 	d := *nodes[0].Node.Env.Topology.Load()
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &stage{t: t, nodes: nodes, clients: clients, d: &d, ctx: ctx}
+	s := &moveRig{t: t, nodes: nodes, clients: clients, d: &d, ctx: ctx}
 	for i, g := range nodes {
 		told := make(chan struct{}, 1)
-		s.told = append(s.told, told)
-		g.Decide(s)
-		s.done.Go(func() { s.follow(i, told) })
+		s.updates = append(s.updates, told)
+		g.SetMoveCommitter(s)
+		s.done.Go(func() { s.deliverTopology(i, told) })
 	}
 	t.Cleanup(func() {
 		cancel()
@@ -61,7 +61,7 @@ func newStage(t testing.TB, n, shards int) *stage {
 	return s
 }
 
-func (s *stage) follow(i int, told chan struct{}) {
+func (s *moveRig) deliverTopology(i int, told chan struct{}) {
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -84,20 +84,20 @@ func (s *stage) follow(i int, told chan struct{}) {
 }
 
 // change makes the next directory.
-func (s *stage) change(f func(d *topology.Topology)) {
+func (s *moveRig) change(f func(d *topology.Topology)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.changeLocked(f)
 }
 
-func (s *stage) changeLocked(f func(d *topology.Topology)) {
+func (s *moveRig) changeLocked(f func(d *topology.Topology)) {
 	d := *s.d
 	d.Members = append([]topology.Member(nil), d.Members...)
 	d.Assignments = append([]topology.Assignment(nil), d.Assignments...)
 	d.Epoch++
 	f(&d)
 	s.d = &d
-	for _, told := range s.told {
+	for _, told := range s.updates {
 		select {
 		case told <- struct{}{}:
 		default:
@@ -106,7 +106,7 @@ func (s *stage) changeLocked(f func(d *topology.Topology)) {
 }
 
 // begin starts a move and returns its identity, 0 if the shard is there or moving.
-func (s *stage) begin(shard int, to topology.MemberNumber) (move uint64) {
+func (s *moveRig) begin(shard int, to topology.MemberNumber) (move uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.d.Assignments[shard]; p.MoveTarget != 0 || p.Primary == to {
@@ -125,11 +125,11 @@ var (
 )
 
 // EndMove is the catalog's.
-func (s *stage) EndMove(_ context.Context, shard int, move uint64, commit bool) error {
+func (s *moveRig) EndMove(_ context.Context, shard int, move uint64, commit bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch p := s.d.Assignments[shard]; {
-	case s.deaf:
+	case s.dropProposals:
 		return errLost
 	case p.MoveID != move || move == 0:
 		return errNotMoving
@@ -138,23 +138,23 @@ func (s *stage) EndMove(_ context.Context, shard int, move uint64, commit bool) 
 	return nil
 }
 
-func (s *stage) end(shard int, commit bool) {
+func (s *moveRig) end(shard int, commit bool) {
 	s.changeLocked(func(d *topology.Topology) {
 		p := &d.Assignments[shard]
 		if commit {
-			s.commit++
+			s.commits++
 			p.Primary = p.MoveTarget
 			p.Epoch++
 			p.SinceEpoch, p.SourceMoveID = p.Epoch, p.MoveID
 		} else {
-			s.abort++
+			s.aborts++
 		}
 		p.MoveTarget, p.MoveID = 0, 0
 	})
 }
 
 // abortAll ends all moves, as the catalog does when a node goes away.
-func (s *stage) abortAll() {
+func (s *moveRig) abortAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, p := range s.d.Assignments {
@@ -164,14 +164,14 @@ func (s *stage) abortAll() {
 	}
 }
 
-func (s *stage) assigned(shard int) topology.Assignment {
+func (s *moveRig) assigned(shard int) topology.Assignment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.d.Assignments[shard]
 }
 
 // settle waits until nothing moves and all nodes know that.
-func (s *stage) settle() {
+func (s *moveRig) settle() {
 	s.t.Helper()
 	s.eventually("moves end", func() bool {
 		s.mu.Lock()
@@ -182,7 +182,7 @@ func (s *stage) settle() {
 			}
 		}
 		for _, g := range s.nodes {
-			if g.Moving() > 0 || g.Node.Env.Topology.Load().Epoch != s.d.Epoch {
+			if g.ActiveMovers() > 0 || g.Node.Env.Topology.Load().Epoch != s.d.Epoch {
 				return false
 			}
 		}
@@ -190,9 +190,9 @@ func (s *stage) settle() {
 	})
 }
 
-func (s *stage) eventually(what string, f func() bool) {
+func (s *moveRig) eventually(what string, f func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(movePatience); !f(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(moveTimeout); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("%s: not in time", what)
 		}
@@ -200,7 +200,7 @@ func (s *stage) eventually(what string, f func() bool) {
 }
 
 // carry moves a shard and waits for it.
-func (s *stage) carry(shard int, to topology.MemberNumber) {
+func (s *moveRig) moveShard(shard int, to topology.MemberNumber) {
 	s.t.Helper()
 	if s.begin(shard, to) == 0 {
 		s.t.Fatalf("shard %d cannot move to %d", shard, to)
@@ -212,7 +212,7 @@ func (s *stage) carry(shard int, to topology.MemberNumber) {
 }
 
 // shuffle moves shards at random, one each pause or so, until stop is closed.
-func (s *stage) shuffle(pause time.Duration, stop chan struct{}) {
+func (s *moveRig) shuffle(pause time.Duration, stop chan struct{}) {
 	for {
 		select {
 		case <-stop:
@@ -224,7 +224,7 @@ func (s *stage) shuffle(pause time.Duration, stop chan struct{}) {
 }
 
 // standing returns how many keys of a shard clients wait at.
-func (s *stage) standing(index int) (n int) {
+func (s *moveRig) blockedKeys(index int) (n int) {
 	g := s.nodes[s.assigned(index).Primary-1]
 	done := make(chan struct{})
 	g.Node.Env.Shards[index].Send(shard.Func(func(e *engine.Engine) {
@@ -236,4 +236,4 @@ func (s *stage) standing(index int) (n int) {
 }
 
 // shardOf returns the shard of a key.
-func (s *stage) shardOf(key string) int { return s.nodes[0].Node.Env.ShardOf([]byte(key)) }
+func (s *moveRig) shardOf(key string) int { return s.nodes[0].Node.Env.ShardOf([]byte(key)) }

@@ -15,8 +15,8 @@ import (
 
 // load is clients on all nodes that write as fast as they can, and know what must be
 // there afterwards.
-type load struct {
-	s       *stage
+type workload struct {
+	s       *moveRig
 	stop    chan struct{}
 	done    sync.WaitGroup
 	counted [loadKeys]atomic.Int64
@@ -27,24 +27,24 @@ type load struct {
 
 const loadKeys = 40
 
-func newLoad(s *stage) *load {
-	l := &load{s: s, stop: make(chan struct{})}
+func newWorkload(s *moveRig) *workload {
+	l := &workload{s: s, stop: make(chan struct{})}
 	ctx := s.t.Context()
 	for i := range loadKeys {
 		s.clients[0].Set(ctx, fmt.Sprint("account", i), 1000, 0)
 	}
 	for i, c := range s.clients {
 		l.client(i, c, l.count)
-		l.client(i, c, l.pay)
-		l.client(i, c, l.both)
-		l.client(i, c, l.remember)
+		l.client(i, c, l.transfer)
+		l.client(i, c, l.incrPair)
+		l.client(i, c, l.readOwnWrites)
 		l.client(i, c, l.push)
 	}
 	return l
 }
 
 // client runs f again and again.
-func (l *load) client(i int, c *redis.Client, f func(ctx context.Context, c *redis.Client, who, n int) error) {
+func (l *workload) client(i int, c *redis.Client, f func(ctx context.Context, c *redis.Client, who, n int) error) {
 	l.done.Go(func() {
 		for n := 0; ; n++ {
 			select {
@@ -61,26 +61,26 @@ func (l *load) client(i int, c *redis.Client, f func(ctx context.Context, c *red
 	})
 }
 
-func (l *load) count(ctx context.Context, c *redis.Client, who, n int) error {
+func (l *workload) count(ctx context.Context, c *redis.Client, who, n int) error {
 	i := (n*7 + who) % loadKeys
 	l.counted[i].Add(1)
 	return c.Incr(ctx, fmt.Sprint("counter", i)).Err()
 }
 
-var payScript = redis.NewScript(`
+var transferScript = redis.NewScript(`
 local have = tonumber(redis.call('GET', KEYS[1]))
 redis.call('SET', KEYS[1], have - ARGV[1])
 redis.call('INCRBY', KEYS[2], ARGV[1])
 return have`)
 
 // pay moves money between two accounts, which are on any two shards.
-func (l *load) pay(ctx context.Context, c *redis.Client, who, n int) error {
+func (l *workload) transfer(ctx context.Context, c *redis.Client, who, n int) error {
 	from, to := fmt.Sprint("account", (n*3+who)%loadKeys), fmt.Sprint("account", (n*5+1)%loadKeys)
-	return payScript.Run(ctx, c, []string{from, to}, n%10).Err()
+	return transferScript.Run(ctx, c, []string{from, to}, n%10).Err()
 }
 
 // both increments two keys as one.
-func (l *load) both(ctx context.Context, c *redis.Client, who, n int) error {
+func (l *workload) incrPair(ctx context.Context, c *redis.Client, who, n int) error {
 	_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		p.Incr(ctx, fmt.Sprint("left", (n+who)%loadKeys))
 		p.Incr(ctx, fmt.Sprint("right", (n+who)%loadKeys))
@@ -90,7 +90,7 @@ func (l *load) both(ctx context.Context, c *redis.Client, who, n int) error {
 }
 
 // remember writes a pipeline and reads it.
-func (l *load) remember(ctx context.Context, c *redis.Client, who, n int) error {
+func (l *workload) readOwnWrites(ctx context.Context, c *redis.Client, who, n int) error {
 	p := c.Pipeline()
 	gets := make([]*redis.StringCmd, 8)
 	for i := range gets {
@@ -109,14 +109,14 @@ func (l *load) remember(ctx context.Context, c *redis.Client, who, n int) error 
 	return nil
 }
 
-func (l *load) push(ctx context.Context, c *redis.Client, who, n int) error {
+func (l *workload) push(ctx context.Context, c *redis.Client, who, n int) error {
 	v := fmt.Sprint(who, "-", n)
 	l.pushed.Store(v, true)
 	return c.RPush(ctx, fmt.Sprint("queue", n%5), v).Err()
 }
 
 // end stops the clients and checks that nothing is lost, and nothing done twice.
-func (l *load) end() {
+func (l *workload) stopAndVerify() {
 	t, ctx := l.s.t, l.s.t.Context()
 	close(l.stop)
 	l.done.Wait()
@@ -160,17 +160,17 @@ func (l *load) end() {
 }
 
 // whileShuffled ends the load after shards have moved there and back for a while.
-func (l *load) whileShuffled() {
+func (l *workload) runWithMoves() {
 	s, stop := l.s, make(chan struct{})
 	var moving sync.WaitGroup
 	moving.Go(func() { s.shuffle(10*time.Millisecond, stop) })
 	time.Sleep(4 * time.Second)
 	close(stop)
 	moving.Wait()
-	l.end()
-	s.t.Logf("%d commands, %d moves, %d given up", l.ops.Load(), s.commit, s.abort)
-	if s.commit < 20 {
-		s.t.Errorf("only %d moves", s.commit)
+	l.stopAndVerify()
+	s.t.Logf("%d commands, %d moves, %d given up", l.ops.Load(), s.commits, s.aborts)
+	if s.commits < 20 {
+		s.t.Errorf("only %d moves", s.commits)
 	}
 }
 
@@ -179,27 +179,27 @@ func (l *load) whileShuffled() {
 func TestMovesUnderLoad(t *testing.T) {
 	for _, lag := range []time.Duration{0, 30 * time.Millisecond} {
 		t.Run(fmt.Sprint("lag ", lag), func(t *testing.T) {
-			s := newStage(t, 3, 16)
+			s := newMoveRig(t, 3, 16)
 			s.lag = lag
-			l := newLoad(s)
-			l.whileShuffled()
+			l := newWorkload(s)
+			l.runWithMoves()
 		})
 	}
 }
 
 // Everything that a shard has comes along: large values in pieces, and how long keys
 // live.
-func TestMoveBrings(t *testing.T) {
-	s := newStage(t, 2, 2)
+func TestMoveTransfersAllData(t *testing.T) {
+	s := newMoveRig(t, 2, 2)
 	ctx, a, b := t.Context(), s.clients[0], s.clients[1]
 	key := "big"
 	const fields = 200_000
 	for i := 0; i < fields; i += 1000 {
-		words := make([]any, 0, 2000)
+		args := make([]any, 0, 2000)
 		for n := i; n < i+1000; n++ {
-			words = append(words, fmt.Sprint("field", n), n)
+			args = append(args, fmt.Sprint("field", n), n)
 		}
-		if err := a.HSet(ctx, key, words...).Err(); err != nil {
+		if err := a.HSet(ctx, key, args...).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -214,7 +214,7 @@ func TestMoveBrings(t *testing.T) {
 			if s.assigned(s.shardOf(key)).Primary == to+1 {
 				continue
 			}
-			s.carry(s.shardOf(key), to+1)
+			s.moveShard(s.shardOf(key), to+1)
 		}
 		for _, c := range []*redis.Client{a, b} {
 			if n := c.HLen(ctx, key).Val(); n != fields {

@@ -7,7 +7,7 @@ import (
 // TestNoTouch: what a client with CLIENT NO-TOUCH does with keys does not count as a use of them, on whichever node they are,
 // but for TOUCH.
 func TestNoTouch(t *testing.T) {
-	_, clients := troupe(t, 3, 6, false)
+	_, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	for _, c := range clients { // these nodes have no catalog, which would tell the others
 		if err := c.ConfigSet(ctx, "maxmemory-policy", "allkeys-lfu").Err(); err != nil {

@@ -6,8 +6,8 @@ import (
 )
 
 // TestPauseOfAllNodes: CLIENT PAUSE at one node keeps the clients of all back, until CLIENT UNPAUSE at any.
-func TestPauseOfAllNodes(t *testing.T) {
-	_, clients := troupe(t, 3, 6, false)
+func TestClusterWidePause(t *testing.T) {
+	_, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	if err := clients[0].Do(ctx, "CLIENT", "PAUSE", 100000, "WRITE").Err(); err != nil {
 		t.Fatal(err)
@@ -33,9 +33,9 @@ func TestPauseOfAllNodes(t *testing.T) {
 }
 
 // TestPauseKeepsKeys: during a pause the data does not change. A key whose time comes is not seen, and goes afterwards.
-func TestPauseKeepsKeys(t *testing.T) {
-	nodes, clients := troupe(t, 3, 6, false)
-	w, key := dialWire(t, nodes[0]), keysOn(nodes, 0)[1]
+func TestPauseDefersExpiry(t *testing.T) {
+	nodes, clients := startStaticCluster(t, 3, 6, false)
+	w, key := dialRESP(t, nodes[0]), keysOn(nodes, 0)[1]
 	for life := 200; do(t, clients[0], "EXISTS", key) == "0"; life *= 2 { // again, if the machine has stalled
 		expect(t, clients[0], "OK", "CLIENT", "UNPAUSE")
 		expect(t, clients[0], "OK", "SET", key, 1, "PX", life)
@@ -47,7 +47,7 @@ func TestPauseKeepsKeys(t *testing.T) {
 	expect(t, clients[2], "1", "DBSIZE")
 	w.send("MULTI", "PING", "EXEC")
 	w.expect("+OK", "+QUEUED")
-	w.SetReadDeadline(time.Now().Add(long))
+	w.SetReadDeadline(time.Now().Add(longTimeout))
 	if line, _ := w.in.ReadString('\n'); line != "*-1\r\n" {
 		t.Errorf("WATCH has not seen the key's end: %q", line)
 	}

@@ -12,11 +12,11 @@ import (
 
 // TestPipelinedMoves: clients that send many moves from one busy queue to another on another node at once get each
 // element once, in the order of the queue.
-func TestPipelinedMoves(t *testing.T) {
+func TestPipelinedListMoves(t *testing.T) {
 	const elements, pipeline, perNode = 3000, 16, 2
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_, clients := troupe(t, 3, 16, false)
+	_, clients := startStaticCluster(t, 3, 16, false)
 	for i := range elements {
 		if i%1000 == 0 {
 			var part []any

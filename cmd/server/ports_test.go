@@ -15,10 +15,10 @@ import (
 )
 
 // atSlots connects to the nodes of a Redis Cluster, one by one.
-func atSlots(t *testing.T, nodes []*server.Gateway) (clients []*redis.Client) {
+func clusterModeClients(t *testing.T, nodes []*server.Gateway) (clients []*redis.Client) {
 	t.Helper()
 	for _, g := range nodes {
-		c := redis.NewClient(&redis.Options{Addr: g.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+		c := redis.NewClient(&redis.Options{Addr: g.ClusterModeAddr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 	}
@@ -46,9 +46,9 @@ func scanAll(t *testing.T, c *redis.Client) (keys []string) {
 // TestNodesAddUp: at the ports of a Redis Cluster each node answers for its own part, so
 // that clients who ask all of them and add up see everything once; at the plain ports
 // each answers for all.
-func TestNodesAddUp(t *testing.T) {
-	nodes, plain := troupe(t, 3, 16, false)
-	slots := atSlots(t, nodes)
+func TestClusterModeKeyspaceIsPerNode(t *testing.T) {
+	nodes, plain := startStaticCluster(t, 3, 16, false)
+	slots := clusterModeClients(t, nodes)
 	ctx := t.Context()
 	var all []string
 	for i := range 100 {
@@ -111,9 +111,9 @@ func TestNodesAddUp(t *testing.T) {
 
 // TestListenersAddUp: a message reaches each subscriber once, wherever it was said;
 // what tells of subscribers and clients is each node's own where clients add up.
-func TestListenersAddUp(t *testing.T) {
-	nodes, plain := troupe(t, 3, 16, false)
-	slots := atSlots(t, nodes)
+func TestClusterModeSubscribersArePerNode(t *testing.T) {
+	nodes, plain := startStaticCluster(t, 3, 16, false)
+	slots := clusterModeClients(t, nodes)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var subs []*redis.PubSub
@@ -154,8 +154,8 @@ func TestListenersAddUp(t *testing.T) {
 
 // TestEventsAddUp: clients of a Redis Cluster listen to keyspace events at every node,
 // and get each once; at a plain port one has them all.
-func TestEventsAddUp(t *testing.T) {
-	nodes, plain := troupe(t, 3, 16, false)
+func TestClusterModeEventsArePerNode(t *testing.T) {
+	nodes, plain := startStaticCluster(t, 3, 16, false)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for _, c := range plain {
@@ -175,7 +175,7 @@ func TestEventsAddUp(t *testing.T) {
 	}
 	one := listen(plain[0])
 	var each []*redis.PubSub
-	for _, c := range atSlots(t, nodes) {
+	for _, c := range clusterModeClients(t, nodes) {
 		each = append(each, listen(c))
 	}
 	var all []string
@@ -228,25 +228,25 @@ func TestEventsAddUp(t *testing.T) {
 
 // TestPlainPortIsNoCluster: where one node of several is asked, CLUSTER is refused as a
 // redis-server on its own refuses it, and nothing tells of other nodes.
-func TestPlainPortIsNoCluster(t *testing.T) {
-	_, plain := troupe(t, 2, 4, false)
+func TestClientPortRejectsClusterCommands(t *testing.T) {
+	_, plain := startStaticCluster(t, 2, 4, false)
 	const refused = "ERR This instance has cluster support disabled"
-	for _, words := range [][]any{
+	for _, args := range [][]any{
 		{"CLUSTER", "SLOTS"}, {"CLUSTER", "COUNTKEYSINSLOT", "1"}, {"CLUSTER", "FORGET", "x"}, {"CLUSTER", "HELP"},
 		{"READONLY"}, {"READWRITE"}, {"ASKING"},
 	} {
 		var e redis.Error
-		if err := plain[0].Do(t.Context(), words...).Err(); !errors.As(err, &e) || err.Error() != refused {
-			t.Errorf("%v: %v", words, err)
+		if err := plain[0].Do(t.Context(), args...).Err(); !errors.As(err, &e) || err.Error() != refused {
+			t.Errorf("%v: %v", args, err)
 		}
 	}
 }
 
 // TestInfoOfANode: at a port of a Redis Cluster a node tells of itself. So it asks nobody, and
 // answers also while others, or itself, come and go.
-func TestInfoOfANode(t *testing.T) {
-	nodes, _ := troupe(t, 2, 4, false)
-	c, asked := atSlots(t, nodes)[0], &nodes[0].Server.Stats.Messages
+func TestClusterModeInfoIsLocal(t *testing.T) {
+	nodes, _ := startStaticCluster(t, 2, 4, false)
+	c, asked := clusterModeClients(t, nodes)[0], &nodes[0].Server.Stats.Messages
 	for deadline := time.Now().Add(10 * time.Second); ; { // a shard of its own may be busy for a moment
 		before := asked.Load()
 		if err := c.Info(t.Context()).Err(); err != nil {

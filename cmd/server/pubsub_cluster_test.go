@@ -21,33 +21,33 @@ import (
 )
 
 // choirPatience is how long a test waits for what must happen at last.
-const choirPatience = 20 * time.Second
+const pubsubTimeout = 20 * time.Second
 
 // choir is a cluster in this process, whose directory a test changes.
-type choir struct {
+type pubsubCluster struct {
 	t       testing.TB
 	nodes   []*server.Gateway
 	clients []*redis.Client
-	dir     topology.Topology
+	topo    topology.Topology
 	members []topology.Member // also those that have not joined yet
 	loops   int
 	refused [3]uint64 // streams, before their nodes were known
 }
 
 // newChoir starts n nodes of which the first members are in the cluster.
-func newChoir(t testing.TB, n, members int, portable bool) *choir {
+func newPubsubCluster(t testing.TB, n, members int, portable bool) *pubsubCluster {
 	t.Helper()
 	const shards = 8
 	loops := 2
 	if portable {
 		loops = 1 // of the streams
 	}
-	c := &choir{t: t, loops: loops, dir: topology.Topology{
+	c := &pubsubCluster{t: t, loops: loops, topo: topology.Topology{
 		Slots: topology.EvenSlots(shards), Epoch: 2, ClusterID: strings.Repeat("01", 20), ClusterName: "choir",
 		Assignments: make([]topology.Assignment, shards),
 	}}
-	for i := range c.dir.Assignments {
-		c.dir.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%members + 1), Epoch: 1}
+	for i := range c.topo.Assignments {
+		c.topo.Assignments[i] = topology.Assignment{Primary: topology.MemberNumber(i%members + 1), Epoch: 1}
 	}
 	for i := range n {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -63,7 +63,7 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 		}
 		t.Cleanup(g.Stop)
 		c.nodes = append(c.nodes, g)
-		client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, Protocol: 2 + i%2, ReadTimeout: memberPatience})
+		client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, Protocol: 2 + i%2, ReadTimeout: clusterTimeout})
 		t.Cleanup(func() { client.Close() })
 		c.clients = append(c.clients, client)
 		c.members = append(c.members, topology.Member{
@@ -71,8 +71,8 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 			ClientPort: g.Addr().Port, PeerPort: l.Addr().(*net.TCPAddr).Port, Incarnation: uint64(i + 1),
 		})
 	}
-	c.follow(func(d *topology.Topology) { d.Members = c.members[:members] })
-	c.joined(members)
+	c.applyTopology(func(d *topology.Topology) { d.Members = c.members[:members] })
+	c.awaitConnected(members)
 	t.Cleanup(func() {
 		for i, g := range c.nodes {
 			if n := g.Server.Stats.Recovered.Load(); n > 0 {
@@ -87,23 +87,23 @@ func newChoir(t testing.TB, n, members int, portable bool) *choir {
 }
 
 // follow changes the directory of all nodes.
-func (c *choir) follow(change func(d *topology.Topology)) {
-	c.dir.Epoch++
-	c.dir.Members = slices.Clone(c.dir.Members)
-	change(&c.dir)
-	for i := range c.dir.Members {
-		c.followAt(i)
+func (c *pubsubCluster) applyTopology(change func(d *topology.Topology)) {
+	c.topo.Epoch++
+	c.topo.Members = slices.Clone(c.topo.Members)
+	change(&c.topo)
+	for i := range c.topo.Members {
+		c.applyTopologyOn(i)
 	}
 }
 
-func (c *choir) followAt(node int) {
-	mine := c.dir
+func (c *pubsubCluster) applyTopologyOn(node int) {
+	mine := c.topo
 	mine.Self = topology.MemberNumber(node + 1)
 	c.nodes[node].ApplyTopology(&mine)
 }
 
 // joined waits until the first nodes have all streams to each other.
-func (c *choir) joined(members int) {
+func (c *pubsubCluster) awaitConnected(members int) {
 	c.t.Helper()
 	for i, g := range c.nodes[:members] {
 		loops := c.loops
@@ -120,19 +120,19 @@ func (c *choir) joined(members int) {
 	}
 }
 
-func (c *choir) until(what string, ok func() bool) {
+func (c *pubsubCluster) until(what string, ok func() bool) {
 	c.t.Helper()
-	for end := time.Now().Add(choirPatience); !ok(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(pubsubTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			c.t.Fatalf("waited in vain for %s", what)
 		}
 	}
 }
 
-func (c *choir) hub(node int) *pubsub.Hub { return c.nodes[node].Server.Hub.(*pubsub.Hub) }
+func (c *pubsubCluster) hub(node int) *pubsub.Hub { return c.nodes[node].Server.Hub.(*pubsub.Hub) }
 
 // settled waits until no node sends another one more than it has to.
-func (c *choir) settled() {
+func (c *pubsubCluster) awaitSubscriptionSync() {
 	c.t.Helper()
 	for i, from := range c.clients {
 		c.until("lists of interests", func() bool {
@@ -147,29 +147,29 @@ func (c *choir) settled() {
 }
 
 // wire is a client that sees every reply.
-type wire struct {
+type respClient struct {
 	net.Conn
 	t  testing.TB
 	in *bufio.Reader
 }
 
-func (c *choir) dial(node int) *wire {
+func (c *pubsubCluster) dial(node int) *respClient {
 	c.t.Helper()
-	return dialWire(c.t, c.nodes[node])
+	return dialRESP(c.t, c.nodes[node])
 }
 
-func dialWire(t testing.TB, g *server.Gateway) *wire {
+func dialRESP(t testing.TB, g *server.Gateway) *respClient {
 	t.Helper()
 	conn, err := net.Dial("tcp", g.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(2 * choirPatience))
-	return &wire{conn, t, bufio.NewReader(conn)}
+	conn.SetDeadline(time.Now().Add(2 * pubsubTimeout))
+	return &respClient{conn, t, bufio.NewReader(conn)}
 }
 
-func (w *wire) send(lines ...string) {
+func (w *respClient) send(lines ...string) {
 	w.t.Helper()
 	if _, err := io.WriteString(w, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
 		w.t.Fatal(err)
@@ -177,7 +177,7 @@ func (w *wire) send(lines ...string) {
 }
 
 // one reads a reply and returns it with its elements on one line.
-func (w *wire) one() string {
+func (w *respClient) readReply() string {
 	w.t.Helper()
 	line, err := w.in.ReadString('\n')
 	if err != nil {
@@ -199,25 +199,25 @@ func (w *wire) one() string {
 		if line[0] == '%' {
 			n *= 2
 		}
-		words := make([]string, n)
-		for i := range words {
-			words[i] = w.one()
+		args := make([]string, n)
+		for i := range args {
+			args[i] = w.readReply()
 		}
-		return strings.Join(words, " ")
+		return strings.Join(args, " ")
 	}
 	return line
 }
 
-func (w *wire) do(command string, want ...string) {
+func (w *respClient) do(command string, want ...string) {
 	w.t.Helper()
 	w.send(command)
 	w.expect(want...)
 }
 
-func (w *wire) expect(want ...string) {
+func (w *respClient) expect(want ...string) {
 	w.t.Helper()
 	for _, s := range want {
-		if got := w.one(); got != s {
+		if got := w.readReply(); got != s {
 			w.t.Fatalf("got %q, want %q", got, s)
 		}
 	}
@@ -229,10 +229,10 @@ func eachDriver(t *testing.T, f func(t *testing.T, portable bool)) {
 	}
 }
 
-func TestPublishToListenersAnywhere(t *testing.T) {
+func TestPublishReachesSubscribersOnAllNodes(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		c := newChoir(t, 3, 3, portable)
-		subs, pubs := make([]*wire, 3), make([]*wire, 3)
+		c := newPubsubCluster(t, 3, 3, portable)
+		subs, pubs := make([]*respClient, 3), make([]*respClient, 3)
 		for i := range 3 {
 			subs[i], pubs[i] = c.dial(i), c.dial(i)
 			subs[i].do("SUBSCRIBE news", "subscribe news :1")
@@ -275,16 +275,16 @@ func TestPublishToListenersAnywhere(t *testing.T) {
 		for _, p := range pubs {
 			c.until("the end of closed clients' subscriptions", func() bool {
 				p.send("PUBLISH news x", "PUBSUB CHANNELS", "PUBSUB SHARDCHANNELS", "PUBSUB NUMPAT")
-				return p.one()+p.one()+p.one()+p.one() == ":0:0"
+				return p.readReply()+p.readReply()+p.readReply()+p.readReply() == ":0:0"
 			})
 		}
 	})
 }
 
 // A message goes once to each node that has listeners to it, and nowhere else.
-func TestMessagesGoOnlyWhereSomebodyListens(t *testing.T) {
-	c := newChoir(t, 3, 3, false)
-	c.settled()
+func TestMessagesGoOnlyToNodesWithSubscribers(t *testing.T) {
+	c := newPubsubCluster(t, 3, 3, false)
+	c.awaitSubscriptionSync()
 	var prev [3]uint64
 	moved := func(want ...uint64) {
 		t.Helper()
@@ -301,7 +301,7 @@ func TestMessagesGoOnlyWhereSomebodyListens(t *testing.T) {
 		}
 	}
 	// anew counts from when all messages so far have arrived.
-	anew := func() {
+	resetCounts := func() {
 		c.until("messages under way", func() bool {
 			var under uint64
 			for i := range prev {
@@ -311,7 +311,7 @@ func TestMessagesGoOnlyWhereSomebodyListens(t *testing.T) {
 			return under == 0
 		})
 	}
-	anew()
+	resetCounts()
 	p := c.dial(0)
 	for range 10 {
 		p.do("PUBLISH ch x", ":0")
@@ -334,8 +334,8 @@ func TestMessagesGoOnlyWhereSomebodyListens(t *testing.T) {
 	moved(0, 2, 1)
 	b.Close()
 	a.do("PING", "message ch x") // the first of its messages
-	c.until("fewer listeners", func() bool { p.send("PUBLISH chx x"); return p.one() == ":0" })
-	anew()
+	c.until("fewer listeners", func() bool { p.send("PUBLISH chx x"); return p.readReply() == ":0" })
+	resetCounts()
 	p.do("PUBLISH chx x", ":0")
 	p.do("PUBLISH ch x", ":2")
 	moved(0, 1, 1)
@@ -344,8 +344,8 @@ func TestMessagesGoOnlyWhereSomebodyListens(t *testing.T) {
 func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		const publishers, messages = 6, 600
-		c := newChoir(t, 3, 3, portable)
-		ctx, cancel := context.WithTimeout(t.Context(), choirPatience)
+		c := newPubsubCluster(t, 3, 3, portable)
+		ctx, cancel := context.WithTimeout(t.Context(), pubsubTimeout)
 		defer cancel()
 		var all sync.WaitGroup
 		for i := range 6 {
@@ -379,15 +379,15 @@ func TestOrderOfEachPublisherAcrossNodes(t *testing.T) {
 			})
 		}
 		for p := range publishers {
-			all.Go(func() { choirPublish(ctx, t, c.nodes[p%3], p, messages) })
+			all.Go(func() { publishBursts(ctx, t, c.nodes[p%3], p, messages) })
 		}
 		all.Wait()
 	})
 }
 
 // choirPublish publishes in bursts; some of them are transactions.
-func choirPublish(ctx context.Context, t *testing.T, g *server.Gateway, p, messages int) {
-	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+func publishBursts(ctx context.Context, t *testing.T, g *server.Gateway, p, messages int) {
+	client := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 	defer client.Close()
 	conn := client.Conn()
 	defer conn.Close()
@@ -417,7 +417,7 @@ func choirPublish(ctx context.Context, t *testing.T, g *server.Gateway, p, messa
 // published; and what is published before does not come before the confirmation.
 func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		c := newChoir(t, 3, 3, portable)
+		c := newPubsubCluster(t, 3, 3, portable)
 		stop := make(chan struct{})
 		var all, others sync.WaitGroup
 		others.Go(func() { // others come and go, so that lists are always under way
@@ -429,13 +429,13 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 				default:
 				}
 				busy.send(fmt.Sprintf("SUBSCRIBE busy%d", i), "UNSUBSCRIBE")
-				busy.one()
-				busy.one()
+				busy.readReply()
+				busy.readReply()
 			}
 		})
 		for at := range 3 {
 			all.Go(func() {
-				sub, pubs := c.dial(at), []*wire{c.dial(0), c.dial(1), c.dial(2)}
+				sub, pubs := c.dial(at), []*respClient{c.dial(0), c.dial(1), c.dial(2)}
 				for i := range 120 {
 					name := fmt.Sprintf("ch%d:%d", at, i%40)
 					kind := [...]string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"}[i%3]
@@ -445,7 +445,7 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 					}
 					pubs[i%2].send(publish + " " + name + " early")
 					sub.do(kind+" "+name, fmt.Sprintf("%s %s :1", strings.ToLower(kind), name))
-					early := pubs[i%2].one()
+					early := pubs[i%2].readReply()
 					for _, p := range pubs {
 						p.do(publish+" "+name+" late", ":1")
 					}
@@ -454,7 +454,7 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 						want[fmt.Sprintf("%s %s early", message, name)]++
 					}
 					for len(want) > 0 {
-						got := sub.one()
+						got := sub.readReply()
 						if want[got] == 0 {
 							t.Errorf("got %q, want %v", got, want)
 							return
@@ -476,14 +476,14 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 }
 
 func TestKeyspaceEventsOfAllShards(t *testing.T) {
-	c := newChoir(t, 3, 3, false)
+	c := newPubsubCluster(t, 3, 3, false)
 	ctx := t.Context()
 	for _, client := range c.clients {
 		if err := client.ConfigSet(ctx, "notify-keyspace-events", "KEA").Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	subs := []*wire{c.dial(0), c.dial(1), c.dial(2)}
+	subs := []*respClient{c.dial(0), c.dial(1), c.dial(2)}
 	for _, s := range subs {
 		s.do("PSUBSCRIBE __keyevent*:set", "psubscribe __keyevent*:set :1")
 		s.do("SUBSCRIBE __keyspace@0__:k7", "subscribe __keyspace@0__:k7 :2")
@@ -497,7 +497,7 @@ func TestKeyspaceEventsOfAllShards(t *testing.T) {
 	for at, s := range subs {
 		seen, own := map[string]int{}, 0
 		for range keys + 1 {
-			switch m := strings.Fields(s.one()); {
+			switch m := strings.Fields(s.readReply()); {
 			case m[0] == "message" && m[2] == "set":
 				own++
 			case m[0] == "pmessage":
@@ -525,7 +525,7 @@ func TestKeyspaceEventsOfAllShards(t *testing.T) {
 }
 
 func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
-	c := newChoir(t, 3, 3, false)
+	c := newPubsubCluster(t, 3, 3, false)
 	ctx := t.Context()
 	sub := c.dial(0)
 	sub.do("SUBSCRIBE ch", "subscribe ch :1")
@@ -562,17 +562,17 @@ func TestPublishInTransactionsAndScriptsAcrossNodes(t *testing.T) {
 	tx := c.dial(1)
 	tx.send("MULTI", "SUBSCRIBE in", "EXEC")
 	tx.expect("+OK", "+QUEUED")
-	if got := tx.one(); got != "subscribe in :1" {
+	if got := tx.readReply(); got != "subscribe in :1" {
 		t.Fatalf("got %q", got)
 	}
 	p := c.dial(2)
-	c.until("a subscription in a transaction", func() bool { p.send("PUBLISH in x"); return p.one() == ":1" })
+	c.until("a subscription in a transaction", func() bool { p.send("PUBLISH in x"); return p.readReply() == ":1" })
 	tx.expect("message in x")
 }
 
 // A node that joins knows who listens before it counts, and gets what is published.
-func TestJoiningNodeLearnsWhoListens(t *testing.T) {
-	c := newChoir(t, 3, 2, false)
+func TestJoiningNodeLearnsSubscriptions(t *testing.T) {
+	c := newPubsubCluster(t, 3, 2, false)
 	sub := c.dial(0)
 	const name = "a-channel-with-a-rather-long-name:" // so that there are several lists
 	for i := range 30 {
@@ -582,16 +582,16 @@ func TestJoiningNodeLearnsWhoListens(t *testing.T) {
 		}
 		sub.send("SUBSCRIBE " + strings.Join(names, " "))
 		for range names {
-			sub.one()
+			sub.readReply()
 		}
 	}
-	c.follow(func(d *topology.Topology) { d.Members = c.members })
-	c.joined(3)
+	c.applyTopology(func(d *topology.Topology) { d.Members = c.members })
+	c.awaitConnected(3)
 	p := c.dial(2)
 	p.send("PUBLISH " + name + "7 hi")
-	p.one() // it may not know yet how many there are
+	p.readReply() // it may not know yet how many there are
 	sub.expect("message " + name + "7 hi")
-	c.settled()
+	c.awaitSubscriptionSync()
 	p.do("PUBLISH "+name+"2999 hi", ":1")
 	sub.expect("message " + name + "2999 hi")
 	late := c.dial(2)
@@ -603,8 +603,8 @@ func TestJoiningNodeLearnsWhoListens(t *testing.T) {
 }
 
 // What a node that is down has told is forgotten, and told again when it is back.
-func TestPeerThatIsDownAndBack(t *testing.T) {
-	c := newChoir(t, 3, 3, false)
+func TestSubscriptionsOfReturningPeer(t *testing.T) {
+	c := newPubsubCluster(t, 3, 3, false)
 	sub, own, p := c.dial(2), c.dial(0), c.dial(0)
 	sub.do("SUBSCRIBE ch", "subscribe ch :1")
 	own.do("SUBSCRIBE ch", "subscribe ch :1")
@@ -626,8 +626,8 @@ func TestPeerThatIsDownAndBack(t *testing.T) {
 		for _, at := range []int{0, 1} {
 			c.setState(at, 2, topology.Up)
 		}
-		c.until("the listener on node 3", func() bool { p.send("PUBSUB NUMSUB ch"); return p.one() == "ch :2" })
-		c.joined(3)
+		c.until("the listener on node 3", func() bool { p.send("PUBSUB NUMSUB ch"); return p.readReply() == "ch :2" })
+		c.awaitConnected(3)
 		p.do("PUBLISH ch again", ":2")
 		own.expect("message ch again")
 		sub.expect("message ch again")
@@ -636,9 +636,9 @@ func TestPeerThatIsDownAndBack(t *testing.T) {
 
 // Links that break and come back: nothing is out of order, nothing is twice, and in
 // the end all nodes know all listeners.
-func TestLinksThatBreak(t *testing.T) {
-	c := newChoir(t, 3, 3, false)
-	ctx, cancel := context.WithTimeout(t.Context(), choirPatience)
+func TestPubSubOverBrokenConnections(t *testing.T) {
+	c := newPubsubCluster(t, 3, 3, false)
+	ctx, cancel := context.WithTimeout(t.Context(), pubsubTimeout)
 	defer cancel()
 	sub := c.clients[1].Subscribe(ctx, "ch", "end")
 	defer sub.Close()
@@ -695,12 +695,12 @@ func TestLinksThatBreak(t *testing.T) {
 		}
 	}()
 	all.Wait()
-	c.joined(3)
-	c.settled()
+	c.awaitConnected(3)
+	c.awaitSubscriptionSync()
 	for at := range 3 {
 		p := c.dial(at)
 		for i := range 12 {
-			c.until("what was subscribed to meanwhile", func() bool { p.send(fmt.Sprintf("PUBLISH churn%d x", i)); return p.one() == ":1" })
+			c.until("what was subscribed to meanwhile", func() bool { p.send(fmt.Sprintf("PUBLISH churn%d x", i)); return p.readReply() == ":1" })
 		}
 	}
 	c.clients[0].Publish(ctx, "end", "")
@@ -708,17 +708,17 @@ func TestLinksThatBreak(t *testing.T) {
 }
 
 // setState changes what one node believes of another.
-func (c *choir) setState(at, of int, state topology.State) {
-	c.dir.Epoch++
-	c.dir.Members = slices.Clone(c.dir.Members)
-	c.dir.Members[of].State = state
-	c.followAt(at)
+func (c *pubsubCluster) setState(at, of int, state topology.State) {
+	c.topo.Epoch++
+	c.topo.Members = slices.Clone(c.topo.Members)
+	c.topo.Members[of].State = state
+	c.applyTopologyOn(at)
 }
 
 // A member that is held to be up and does not answer keeps a client waiting, but not
 // for ever.
-func TestSubscriptionDoesNotWaitForSilentNode(t *testing.T) {
-	c := newChoir(t, 2, 2, false)
+func TestSubscribeDoesNotWaitForUnresponsiveNode(t *testing.T) {
+	c := newPubsubCluster(t, 2, 2, false)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -728,10 +728,10 @@ func TestSubscriptionDoesNotWaitForSilentNode(t *testing.T) {
 		Number: 3, ID: fmt.Sprintf("%040d", 3), Name: "silent", Host: "127.0.0.1",
 		PeerPort: silent.Addr().(*net.TCPAddr).Port, Incarnation: 3,
 	}
-	c.dir.Epoch++
-	c.dir.Members = append(slices.Clone(c.dir.Members), third)
-	c.followAt(0)
-	c.followAt(1)
+	c.topo.Epoch++
+	c.topo.Members = append(slices.Clone(c.topo.Members), third)
+	c.applyTopologyOn(0)
+	c.applyTopologyOn(1)
 	sub, p := c.dial(0), c.dial(1)
 	sub.do("SUBSCRIBE a", "subscribe a :1")
 	for i := range 50 {

@@ -16,33 +16,33 @@ import (
 )
 
 // told is what a node has told a person.
-type told struct {
+type messageLog struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (w *told) say(what string) {
+func (w *messageLog) add(what string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.lines = append(w.lines, what)
 }
 
-func (w *told) text() string {
+func (w *messageLog) text() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return strings.Join(w.lines, "\n")
 }
 
 // keeping is the configuration of a node that keeps its keys in a folder.
-func keeping(dir string, told *told) server.Config {
+func rdbConfig(dir string, output *messageLog) server.Config {
 	cfg := server.DefaultConfig()
-	cfg.Port, cfg.PortExplicit, cfg.Logger, cfg.Notify = 0, true, slog.New(slog.DiscardHandler), told.say
+	cfg.Port, cfg.PortExplicit, cfg.Logger, cfg.Notify = 0, true, slog.New(slog.DiscardHandler), output.add
 	cfg.Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb", Save: config.DefaultSave, Load: true}
 	return cfg
 }
 
 func clientOf(t *testing.T, g *server.Gateway) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+	c := redis.NewClient(&redis.Options{Addr: g.Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -57,26 +57,26 @@ func startNode(t *testing.T, cfg server.Config) (*server.Gateway, *redis.Client)
 }
 
 // end ends a node as Ctrl-C does.
-func end(g *server.Gateway) {
+func stopGracefully(g *server.Gateway) {
 	g.Shutdown(false)
 	<-g.Done()
 	g.Stop()
 }
 
 // TestKeysSurvive: what a node had that was alone the next one has in the same folder, with another number of shards too.
-func TestKeysSurvive(t *testing.T) {
-	dir, said := t.TempDir(), &told{}
-	cfg := keeping(dir, said)
+func TestKeysSurviveRestart(t *testing.T) {
+	dir, output := t.TempDir(), &messageLog{}
+	cfg := rdbConfig(dir, output)
 	g, c := startNode(t, cfg)
 	const keys = 500
 	for i := range keys {
 		c.Set(t.Context(), fmt.Sprint("k", i), i, 0)
 	}
 	c.HSet(t.Context(), "h", "f", "v")
-	end(g)
+	stopGracefully(g)
 	cfg.Shards = 5
 	g, c = startNode(t, cfg)
-	defer end(g)
+	defer stopGracefully(g)
 	for i := range keys {
 		if got := c.Get(t.Context(), fmt.Sprint("k", i)).Val(); got != fmt.Sprint(i) {
 			t.Fatalf("k%d is %q", i, got)
@@ -86,14 +86,14 @@ func TestKeysSurvive(t *testing.T) {
 		t.Errorf("%d keys", n)
 	}
 	for _, want := range []string{"Saved 501 keys to dump.rdb.", "Loaded 501 keys from dump.rdb."} {
-		if !strings.Contains(said.text(), want) {
-			t.Errorf("nobody was told %q but\n%s", want, said.text())
+		if !strings.Contains(output.text(), want) {
+			t.Errorf("nobody was told %q but\n%s", want, output.text())
 		}
 	}
 }
 
 // TestForeignFile: a file that the node has not read stays as it is. The keys go to another one.
-func TestForeignFile(t *testing.T) {
+func TestForeignFileIsPreserved(t *testing.T) {
 	for name, appears := range map[string]func(path string){
 		"appeared": func(path string) { os.WriteFile(path, []byte("mine"), 0o600) },
 		"changed": func(path string) {
@@ -102,27 +102,27 @@ func TestForeignFile(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, said := t.TempDir(), &told{}
+			dir, output := t.TempDir(), &messageLog{}
 			path := filepath.Join(dir, "dump.rdb")
-			g, c := startNode(t, keeping(dir, said))
+			g, c := startNode(t, rdbConfig(dir, output))
 			c.Set(t.Context(), "a", 1, 0)
 			if name == "changed" {
-				end(g)
-				g, _ = startNode(t, keeping(dir, said))
+				stopGracefully(g)
+				g, _ = startNode(t, rdbConfig(dir, output))
 			}
 			appears(path)
-			end(g)
+			stopGracefully(g)
 			if text, err := os.ReadFile(path); string(text) != "mine" {
 				t.Errorf("the file is %q, %v", text, err)
 			}
-			if !strings.Contains(said.text(), "Saved 1 key to dump-1.rdb.") {
-				t.Errorf("told: %s", said.text())
+			if !strings.Contains(output.text(), "Saved 1 key to dump-1.rdb.") {
+				t.Errorf("told: %s", output.text())
 			}
 			if err := os.Rename(filepath.Join(dir, "dump-1.rdb"), path); err != nil {
 				t.Fatal(err)
 			}
-			g, c = startNode(t, keeping(dir, said))
-			defer end(g)
+			g, c = startNode(t, rdbConfig(dir, output))
+			defer stopGracefully(g)
 			if got := c.Get(t.Context(), "a").Val(); got != "1" {
 				t.Errorf("a is %q", got)
 			}
@@ -131,7 +131,7 @@ func TestForeignFile(t *testing.T) {
 }
 
 // TestUnreadable: a node does not start beside data that it cannot read, names the ways on, and changes nothing.
-func TestUnreadable(t *testing.T) {
+func TestUnreadableDataPreventsStart(t *testing.T) {
 	for name, put := range map[string]func(dir string) error{
 		"foreign": func(dir string) error {
 			return os.WriteFile(filepath.Join(dir, "dump.rdb"), []byte("REDIS0010 no"), 0o600)
@@ -143,7 +143,7 @@ func TestUnreadable(t *testing.T) {
 			if err := put(dir); err != nil {
 				t.Fatal(err)
 			}
-			g, err := server.Start(keeping(dir, &told{}))
+			g, err := server.Start(rdbConfig(dir, &messageLog{}))
 			if err == nil {
 				g.Stop()
 				t.Fatal("it starts")
@@ -151,12 +151,12 @@ func TestUnreadable(t *testing.T) {
 			if !strings.Contains(err.Error(), "Start in another folder") || !strings.Contains(err.Error(), dir) {
 				t.Error(err)
 			}
-			cfg := keeping(dir, &told{})
+			cfg := rdbConfig(dir, &messageLog{})
 			cfg.Dump.Save, cfg.Dump.Load = "", false
 			if g, err = server.Start(cfg); err != nil {
 				t.Fatal(err)
 			}
-			end(g)
+			stopGracefully(g)
 			if files, _ := os.ReadDir(dir); len(files) != 1 {
 				t.Errorf("%d files", len(files))
 			}
@@ -165,12 +165,12 @@ func TestUnreadable(t *testing.T) {
 }
 
 // TestCannotSave: a node that cannot save its keys goes on with all of them, and ends if it is told to once more.
-func TestCannotSave(t *testing.T) {
-	dir, said := filepath.Join(t.TempDir(), "gone"), &told{}
+func TestFailedSaveCancelsShutdown(t *testing.T) {
+	dir, output := filepath.Join(t.TempDir(), "gone"), &messageLog{}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	g, c := startNode(t, keeping(dir, said))
+	g, c := startNode(t, rdbConfig(dir, output))
 	c.Set(t.Context(), "a", 1, 0)
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
@@ -181,8 +181,8 @@ func TestCannotSave(t *testing.T) {
 	if got := c.Incr(t.Context(), "a").Val(); got != 2 {
 		t.Errorf("a is %d", got)
 	}
-	if !strings.Contains(said.text(), "goes on") {
-		t.Errorf("told: %s", said.text())
+	if !strings.Contains(output.text(), "goes on") {
+		t.Errorf("told: %s", output.text())
 	}
 	if g.ShutdownElapsed() == 0 {
 		t.Error("another Ctrl-C would not end it")
@@ -190,20 +190,20 @@ func TestCannotSave(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	end(g)
-	if !strings.Contains(said.text(), "Saved 1 key to dump.rdb.") {
-		t.Errorf("told: %s", said.text())
+	stopGracefully(g)
+	if !strings.Contains(output.text(), "Saved 1 key to dump.rdb.") {
+		t.Errorf("told: %s", output.text())
 	}
 }
 
 // TestLastNodeKeeps: nodes of a cluster that all end at once leave one file with all keys, and the next cluster has them.
-func TestLastNodeKeeps(t *testing.T) {
+func TestLastNodeSaves(t *testing.T) {
 	t.Parallel() // it waits more than it works
-	dir, said := t.TempDir(), &told{}
+	dir, output := t.TempDir(), &messageLog{}
 	begin := func() (nodes []*server.Gateway, clients []*redis.Client) {
-		configs := founders(t, 3)
+		configs := bootstrapConfigs(t, 3)
 		for i := range configs {
-			configs[i].Dump, configs[i].Notify = keeping(dir, said).Dump, said.say
+			configs[i].Dump, configs[i].Notify = rdbConfig(dir, output).Dump, output.add
 		}
 		return maxIdleChunks(t, configs)
 	}
@@ -220,11 +220,11 @@ func TestLastNodeKeeps(t *testing.T) {
 	})
 	var ended sync.WaitGroup
 	for _, g := range nodes {
-		ended.Go(func() { end(g) })
+		ended.Go(func() { stopGracefully(g) })
 	}
 	ended.Wait()
-	if !strings.Contains(said.text(), "Saved 300 keys to dump.rdb.") {
-		t.Fatalf("told: %s", said.text())
+	if !strings.Contains(output.text(), "Saved 300 keys to dump.rdb.") {
+		t.Fatalf("told: %s", output.text())
 	}
 	nodes, clients = begin()
 	for _, c := range clients {
@@ -233,17 +233,17 @@ func TestLastNodeKeeps(t *testing.T) {
 		}
 	}
 	for _, g := range nodes { // one after the other
-		end(g)
+		stopGracefully(g)
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 1 {
-		t.Errorf("%d files: %s", len(files), said.text())
+		t.Errorf("%d files: %s", len(files), output.text())
 	}
 }
 
 // saved returns the keys of a file, as a node that begins with it has them.
-func saved(t *testing.T, dir string) map[string]string {
+func savedKeys(t *testing.T, dir string) map[string]string {
 	t.Helper()
-	g, c := startNode(t, keeping(dir, &told{}))
+	g, c := startNode(t, rdbConfig(dir, &messageLog{}))
 	defer g.Stop()
 	all := map[string]string{}
 	for iter := c.Scan(t.Context(), 0, "*", 1000).Iterator(); iter.Next(t.Context()); {
@@ -254,8 +254,8 @@ func saved(t *testing.T, dir string) map[string]string {
 
 // TestSaveOfCluster: the node that is asked writes one file with the keys of all nodes, while clients write. Each shard is
 // there as it was at one moment.
-func TestSaveOfCluster(t *testing.T) {
-	configs, dir := founders(t, 3), t.TempDir()
+func TestClusterSave(t *testing.T) {
+	configs, dir := bootstrapConfigs(t, 3), t.TempDir()
 	configs[1].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 	nodes, clients := maxIdleChunks(t, configs)
 	for _, g := range nodes {
@@ -316,7 +316,7 @@ func TestSaveOfCluster(t *testing.T) {
 	if at := clients[2].LastSave(t.Context()).Val(); time.Since(time.Unix(at, 0)) > time.Minute {
 		t.Errorf("LASTSAVE at another node: %d", at)
 	}
-	all := saved(t, dir)
+	all := savedKeys(t, dir)
 	for i := range keys {
 		if got := all[fmt.Sprint("k", i)]; got != fmt.Sprint(i) {
 			t.Fatalf("k%d is %q", i, got)
@@ -335,7 +335,7 @@ func TestSavePoints(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	cfg := keeping(dir, &told{})
+	cfg := rdbConfig(dir, &messageLog{})
 	cfg.Dump.Save = "1 3"
 	g, c := startNode(t, cfg)
 	defer g.Stop()
@@ -370,7 +370,7 @@ func TestSavePoints(t *testing.T) {
 
 // TestShutdownSave: a node that is told to save first writes the keys of all nodes, and hands its own over.
 func TestShutdownSave(t *testing.T) {
-	configs, dir := founders(t, 2), t.TempDir()
+	configs, dir := bootstrapConfigs(t, 2), t.TempDir()
 	configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 	nodes, clients := maxIdleChunks(t, configs)
 	defer nodes[1].Stop()
@@ -383,18 +383,18 @@ func TestShutdownSave(t *testing.T) {
 	if n := clients[1].DBSize(t.Context()).Val(); n != 50 {
 		t.Errorf("%d keys are left", n)
 	}
-	if n := len(saved(t, dir)); n != 50 {
+	if n := len(savedKeys(t, dir)); n != 50 {
 		t.Errorf("%d keys were saved", n)
 	}
 }
 
 // TestLostShardsAreNotForgotten: a cluster that has lost shards with a node does not replace the file that has them, and
 // goes on with the others.
-func TestLostShardsAreNotForgotten(t *testing.T) {
+func TestFileWithLostShardsIsPreserved(t *testing.T) {
 	t.Parallel() // it waits more than it works
-	configs, dir, said := founders(t, 2), t.TempDir(), &told{}
+	configs, dir, output := bootstrapConfigs(t, 2), t.TempDir(), &messageLog{}
 	for i := range configs {
-		configs[i].Dump, configs[i].Notify = keeping(dir, said).Dump, said.say
+		configs[i].Dump, configs[i].Notify = rdbConfig(dir, output).Dump, output.add
 		configs[i].Cluster.ReplicationFactor = 1
 	}
 	nodes, clients := maxIdleChunks(t, configs)
@@ -412,11 +412,11 @@ func TestLostShardsAreNotForgotten(t *testing.T) {
 	if err := clients[0].Save(t.Context()).Err(); err == nil {
 		t.Error("a half of the keys were saved as all")
 	}
-	end(nodes[0])
-	if n := len(saved(t, dir)); n != 100 {
+	stopGracefully(nodes[0])
+	if n := len(savedKeys(t, dir)); n != 100 {
 		t.Errorf("%d keys", n)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "dump-1.rdb")); err != nil {
-		t.Errorf("what was left was not saved: %v\n%s", err, said.text())
+		t.Errorf("what was left was not saved: %v\n%s", err, output.text())
 	}
 }

@@ -61,7 +61,7 @@ func (g *Gateway) promoteOnSwitchover(primary topology.IncarnationID, shards []i
 }
 
 // HandOver implements partner.Catalog.
-func (m *member) HandOver(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool) error {
+func (m *member) Switchover(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool) error {
 	return m.Cluster.Switchover(ctx, to, shards, temporary, func(epoch uint64) {
 		for ctx.Err() == nil && m.g.Node.Env.Topology.Load().Epoch < epoch {
 			time.Sleep(time.Millisecond)

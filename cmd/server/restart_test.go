@@ -17,8 +17,8 @@ import (
 )
 
 // Write lets told collect a log.
-func (w *told) Write(line []byte) (int, error) {
-	w.say(string(line))
+func (w *messageLog) Write(line []byte) (int, error) {
+	w.add(string(line))
 	return len(line), nil
 }
 
@@ -42,11 +42,11 @@ func unloadedSnapshot(t *testing.T, c *redis.Client) string {
 }
 
 // startInOrder starts one node in each directory. The first one bootstraps the cluster, and the others join it.
-func startInOrder(t *testing.T, log *told, dirs ...string) (clients []*redis.Client, crash func()) {
+func startInOrder(t *testing.T, log *messageLog, dirs ...string) (clients []*redis.Client, crash func()) {
 	t.Helper()
 	var nodes []*server.Gateway
-	for i, cfg := range founders(t, len(dirs)) {
-		cfg.Dump, cfg.Logger = keeping(dirs[i], log).Dump, slog.New(slog.NewTextHandler(log, nil))
+	for i, cfg := range bootstrapConfigs(t, len(dirs)) {
+		cfg.Dump, cfg.Logger = rdbConfig(dirs[i], log).Dump, slog.New(slog.NewTextHandler(log, nil))
 		if cfg.Cluster.Expect = 0; i == 0 {
 			cfg.Cluster.Expect = 1
 		}
@@ -70,7 +70,7 @@ func mustDo(t *testing.T, c *redis.Client, args ...any) {
 func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 	t.Parallel()
 	older, newer := t.TempDir(), t.TempDir()
-	clients, crash := startInOrder(t, &told{}, older, newer)
+	clients, crash := startInOrder(t, &messageLog{}, older, newer)
 	for i, value := range []string{"old", "new"} {
 		mustDo(t, clients[i], "SET", "k", value)
 		mustDo(t, clients[i], "SAVE")
@@ -79,7 +79,7 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 	path := filepath.Join(newer, "dump.rdb")
 	want, _ := os.ReadFile(path)
 
-	log := &told{}
+	log := &messageLog{}
 	clients, crash = startInOrder(t, log, older, newer)
 	if reason := unloadedSnapshot(t, clients[0]); !strings.Contains(reason, path) || !strings.Contains(log.text(), path) {
 		t.Errorf("the newer snapshot is not reported: health says %q, and the log says\n%s", reason, log.text())
@@ -101,13 +101,13 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 	if err := os.WriteFile(path, want, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	clients, crash = startInOrder(t, &told{}, newer, older)
+	clients, crash = startInOrder(t, &messageLog{}, newer, older)
 	defer crash()
 	if reason := unloadedSnapshot(t, clients[0]); reason != "" {
 		t.Errorf("an outdated snapshot is reported: %s", reason)
 	}
 	mustDo(t, clients[1], "SAVE")
-	if files, _ := os.ReadDir(older); len(files) != 1 || saved(t, older)["k"] != "new" {
+	if files, _ := os.ReadDir(older); len(files) != 1 || savedKeys(t, older)["k"] != "new" {
 		t.Errorf("the outdated snapshot was not replaced: %v", files)
 	}
 }
@@ -115,17 +115,17 @@ func TestNewerSnapshotOnAnotherNodeIsReportedAndPreserved(t *testing.T) {
 func TestSnapshotUnderAnotherNameIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	first, a := startNode(t, keeping(dir, &told{}))
-	second, b := startNode(t, keeping(dir, &told{}))
+	first, a := startNode(t, rdbConfig(dir, &messageLog{}))
+	second, b := startNode(t, rdbConfig(dir, &messageLog{}))
 	mustDo(t, a, "SET", "a", 1)
 	mustDo(t, b, "SET", "b", 1)
-	end(first)
-	end(second)
+	stopGracefully(first)
+	stopGracefully(second)
 	abandoned := filepath.Join(dir, "troupe-temp-1.rdb")
 	if err := os.WriteFile(abandoned, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g, c := startNode(t, keeping(dir, &told{}))
+	g, c := startNode(t, rdbConfig(dir, &messageLog{}))
 	defer g.Stop()
 	if reason := unloadedSnapshot(t, c); !strings.Contains(reason, "dump-1.rdb") {
 		t.Errorf("health says %q", reason)
@@ -137,7 +137,7 @@ func TestSnapshotUnderAnotherNameIsReported(t *testing.T) {
 
 func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
 	t.Parallel()
-	configs, dir := founders(t, 1), t.TempDir()
+	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir, configs[0].Dump = dir, server.DumpConfig{Dir: dir, Name: "dump.rdb", NoLog: true}
 	nodes, clients := maxIdleChunks(t, configs)
 	mustDo(t, clients[0], "SET", "k", "v")
@@ -146,7 +146,7 @@ func TestSnapshotFromBeforeALossIsPreserved(t *testing.T) {
 	nodes, clients = maxIdleChunks(t, configs) // It does not load the file, so the same cluster continues without its keys.
 	defer nodes[0].Stop()
 	mustDo(t, clients[0], "SAVE")
-	if saved(t, dir)["k"] != "v" {
+	if savedKeys(t, dir)["k"] != "v" {
 		t.Error("the only copy of the lost keys was overwritten")
 	}
 }
@@ -172,7 +172,7 @@ func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
 				t.Fatal(name, err)
 			}
 			for i, dir := range dirs {
-				if keys := saved(t, dir); len(keys) > 0 {
+				if keys := savedKeys(t, dir); len(keys) > 0 {
 					t.Errorf("%s: the file of node %d still holds %v", name, i+1, keys)
 				}
 			}
@@ -183,7 +183,7 @@ func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
 	}
 	t.Run("standalone", func(t *testing.T) {
 		dir := t.TempDir()
-		g, c := startNode(t, keeping(dir, &told{}))
+		g, c := startNode(t, rdbConfig(dir, &messageLog{}))
 		defer g.Stop()
 		check(t, []*redis.Client{c}, []string{dir})
 
@@ -191,13 +191,13 @@ func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
 		mustDo(t, c, "SET", "k", "v")
 		mustDo(t, c, "SAVE")
 		mustDo(t, c, "FLUSHALL")
-		if len(saved(t, dir)) != 1 {
+		if len(savedKeys(t, dir)) != 1 {
 			t.Error("FLUSHALL has changed the file without save points, unlike Redis")
 		}
 	})
 	t.Run("cluster", func(t *testing.T) {
 		dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
-		clients, crash := startInOrder(t, &told{}, dirs...)
+		clients, crash := startInOrder(t, &messageLog{}, dirs...)
 		defer crash()
 		eventually(t, "balanced shards", func() bool {
 			st := status(t, clients[0])
@@ -210,28 +210,28 @@ func TestFlushAllReplacesEverySnapshotFile(t *testing.T) {
 func TestShutdownSaveNowSaves(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	configs := founders(t, 2)
-	configs[0].Dump = keeping(dir, &told{}).Dump
+	configs := bootstrapConfigs(t, 2)
+	configs[0].Dump = rdbConfig(dir, &messageLog{}).Dump
 	nodes, clients := maxIdleChunks(t, configs)
 	defer nodes[1].Stop()
 	mustDo(t, clients[0], "SET", "k", "v")
 	go clients[0].Do(t.Context(), "SHUTDOWN", "SAVE", "NOW")
 	<-nodes[0].Done()
 	nodes[0].Stop()
-	if saved(t, dir)["k"] != "v" {
+	if savedKeys(t, dir)["k"] != "v" {
 		t.Error("the key was not saved")
 	}
 }
 
 func TestTurningTheLogOffLosesNothing(t *testing.T) {
 	t.Parallel()
-	configs, dir := founders(t, 1), t.TempDir()
-	configs[0].Cluster.Dir, configs[0].Dump = dir, keeping(dir, &told{}).Dump
+	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
+	configs[0].Cluster.Dir, configs[0].Dump = dir, rdbConfig(dir, &messageLog{}).Dump
 	nodes, clients := maxIdleChunks(t, configs)
 	mustDo(t, clients[0], "SAVE")
 	mustDo(t, clients[0], "SET", "k", "v")
-	end(nodes[0])
-	if g, err := server.Start(keeping(dir, &told{})); err == nil {
+	stopGracefully(nodes[0])
+	if g, err := server.Start(rdbConfig(dir, &messageLog{})); err == nil {
 		g.Stop()
 		t.Fatal("a node ignores the log in its working directory")
 	} else if !strings.Contains(err.Error(), "--appendonly yes") {
@@ -240,14 +240,14 @@ func TestTurningTheLogOffLosesNothing(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(dir, "data")); err != nil {
 		t.Fatal(err)
 	}
-	if saved(t, dir)["k"] != "v" {
+	if savedKeys(t, dir)["k"] != "v" {
 		t.Error("the shutdown has not saved, although there are save points")
 	}
 }
 
 func TestRestartDoesNotRememberEveryTransactionInTheLog(t *testing.T) {
 	t.Parallel()
-	configs := founders(t, 1)
+	configs := bootstrapConfigs(t, 1)
 	configs[0].Cluster.Dir = t.TempDir()
 	nodes, _ := maxIdleChunks(t, configs)
 	log := nodes[0].Node.Env.Log

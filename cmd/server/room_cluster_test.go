@@ -10,10 +10,10 @@ import (
 )
 
 // keysOn returns a key for each node of troupe, the i-th for the i-th node.
-func keysOn(nodes []*server.Gateway, of int) []string {
+func keysOn(nodes []*server.Gateway, seed int) []string {
 	keys := make([]string, len(nodes))
 	for n, left := 0, len(nodes); left > 0; n++ {
-		key := fmt.Sprint("key", of, ":", n)
+		key := fmt.Sprint("key", seed, ":", n)
 		if at := nodes[0].Node.Env.ShardOf([]byte(key)) % len(nodes); keys[at] == "" {
 			keys[at] = key
 			left--
@@ -23,8 +23,8 @@ func keysOn(nodes []*server.Gateway, of int) []string {
 }
 
 // Each node judges for its own keys whether it has room, whoever is asked.
-func TestMemoryIsEachNodesOwn(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+func TestMaxMemoryIsPerNode(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		const oom = "OOM command not allowed when used memory > 'maxmemory'."
 		k := keysOn(nodes, 0)
 		for _, key := range k {
@@ -43,7 +43,7 @@ func TestMemoryIsEachNodesOwn(t *testing.T) {
 			until(t, "all know that a node is full", func() bool { return do(t, c, "MSET", k[0], "b", k[1], "a", k[2], "b") == oom })
 			expect(t, c, "[b a b]", "MGET", k[0], k[1], k[2])
 			expect(t, c, "OK", "MSET", k[0], "b", k[2], "b")
-			w := dialWire(t, nodes[i])
+			w := dialRESP(t, nodes[i])
 			w.send("MULTI", "SET "+k[1]+" b", "DISCARD")
 			w.expect("+OK", "-"+oom, "+OK")
 			const script = "redis.call('GET', KEYS[2]) return redis.call('SET', KEYS[1], 'b')"

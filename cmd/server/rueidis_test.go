@@ -15,7 +15,7 @@ import (
 // CLUSTER SLOTS). At the plain port it is a client of one Redis, at the other of a cluster.
 func TestRueidis(t *testing.T) {
 	for _, count := range []int{1, 3} {
-		nodes, _ := troupe(t, count, 16, false)
+		nodes, _ := startStaticCluster(t, count, 16, false)
 		for _, g := range nodes {
 			for _, port := range []struct {
 				addr string
@@ -66,7 +66,7 @@ func useRueidis(t *testing.T, addr string, mode rueidis.ClientMode) {
 // TestRueidisCaches: by default this client keeps copies of keys that it is asked to read that way, until it is told of a
 // change, whoever makes it at whichever node.
 func TestRueidisCaches(t *testing.T) {
-	anywhere(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		for i, g := range nodes {
 			for _, addr := range []string{g.Addr().String(), g.ClusterModeAddr().String()} {
 				c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableRetry: true})

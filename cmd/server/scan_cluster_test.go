@@ -10,8 +10,8 @@ import (
 
 // TestScanIsSentWhole: a SCAN whose keys are on another node is carried out there, in one step. Several of a pipeline are under
 // way at once, and nothing that changes a key is beside them.
-func TestScanIsSentWhole(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+func TestScanIsDelegated(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		ctx := t.Context()
 		for i := range 1000 {
 			if err := clients[0].Set(ctx, fmt.Sprint("key", i), i, 0).Err(); err != nil {

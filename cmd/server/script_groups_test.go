@@ -14,7 +14,7 @@ import (
 )
 
 // counting are scripts that add one to both of their keys, and reply with the first. All but the first cannot run in a group.
-var counting = []string{
+var counterScripts = []string{
 	"redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])",
 	"redis.call('INCR', KEYS[2]) redis.call('GET', 'undeclared' .. #redis.call('GET', KEYS[2])) return redis.call('INCR', KEYS[1])",
 	"redis.call('INCR', KEYS[2]) redis.call('PUBLISH', 'news', 'x') return redis.call('INCR', KEYS[1])",
@@ -25,7 +25,7 @@ var counting = []string{
 // TestPipelinedScripts: scripts of a pipeline run once each and in their order, with other commands in between, whether their
 // groups hold or fall apart.
 func TestPipelinedScripts(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		const each, depth, rounds = 3, 20, 20
 		shared := keysOn(nodes, 100)
 		var all sync.WaitGroup
@@ -35,9 +35,9 @@ func TestPipelinedScripts(t *testing.T) {
 				for round := range rounds {
 					pipe := clients[i/each].Pipeline()
 					for n := range depth {
-						script := counting[0]
+						script := counterScripts[0]
 						if r.IntN(30) == 0 { // with a text of its own, as one that has not fitted is not tried again soon
-							script = fmt.Sprint(counting[r.IntN(len(counting))], " --", i, round, n)
+							script = fmt.Sprint(counterScripts[r.IntN(len(counterScripts))], " --", i, round, n)
 						}
 						if pipe.Eval(t.Context(), script, []string{own, shared[n%len(shared)]}); r.IntN(15) == 0 {
 							pipe.Do(t.Context(), "INCRBY", own, 0)
@@ -72,7 +72,7 @@ func TestPipelinedScripts(t *testing.T) {
 // TestScriptsShareASaga: a pipeline of scripts over nodes takes far fewer orders than one each. A script's own error is not
 // taken for the group's.
 func TestScriptsShareASaga(t *testing.T) {
-	nodes, clients := troupe(t, 3, 16, false)
+	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)
 	if got := do(t, clients[0], "EVAL", "redis.call('INCR', KEYS[1]) return {err = ARGV[1]}", 2, k[1], k[2], string(saga.ErrDown)); got != string(saga.ErrDown) {
 		t.Error(got)
@@ -81,7 +81,7 @@ func TestScriptsShareASaga(t *testing.T) {
 	const scripts = 1000
 	pipe := clients[0].Pipeline()
 	for range scripts {
-		pipe.Eval(t.Context(), counting[0], []string{k[1], k[2]})
+		pipe.Eval(t.Context(), counterScripts[0], []string{k[1], k[2]})
 	}
 	if _, err := pipe.Exec(t.Context()); err != nil {
 		t.Fatal(err)
@@ -94,17 +94,17 @@ func TestScriptsShareASaga(t *testing.T) {
 // TestBusyQueueSharesSagas: while moves between two lists wait for each other's locks, those of many clients collect in one group.
 func TestBusyQueueSharesSagas(t *testing.T) {
 	const workers, depth, rounds = 50, 16, 10
-	nodes, clients := troupe(t, 3, 16, false)
+	nodes, clients := startStaticCluster(t, 3, 16, false)
 	k := keysOn(nodes, 0)
 	expect(t, clients[0], "OK", "EVAL", "for i = 1, ARGV[1] do redis.call('LPUSH', KEYS[1], i) end return 'OK'", 1, k[1], workers*depth*rounds)
 	var all sync.WaitGroup
 	for range workers {
-		w := dialWire(t, nodes[0])
+		w := dialRESP(t, nodes[0])
 		all.Go(func() {
 			for range rounds {
 				w.send(slices.Repeat([]string{"RPOPLPUSH " + k[1] + " " + k[2]}, depth)...)
 				for range depth {
-					w.one()
+					w.readReply()
 				}
 			}
 		})

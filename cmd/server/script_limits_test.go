@@ -23,7 +23,7 @@ func scriptStat(t *testing.T, c *redis.Client, name string) int {
 
 func TestEvalScriptsAreEvicted(t *testing.T) {
 	t.Parallel()
-	_, clients := troupe(t, 1, 4, false)
+	_, clients := startStaticCluster(t, 1, 4, false)
 	c := clients[0]
 	const loaded, frequent = "return 'loaded'", "return 'frequent'"
 	expect(t, c, "loaded", "EVAL", loaded, 0)
@@ -48,7 +48,7 @@ func TestEvalScriptsAreEvicted(t *testing.T) {
 
 func TestUnchangedCatalogGetsNoEntries(t *testing.T) {
 	t.Parallel()
-	_, clients := members(t, 1)
+	_, clients := startCluster(t, 1)
 	c, padding := clients[0], strings.Repeat("x", 40_000)
 	repeat := func() {
 		for _, body := range []string{"--" + padding, "--" + strings.Repeat(padding, 15)} { // The second is too large.
@@ -75,7 +75,7 @@ func TestUnchangedCatalogGetsNoEntries(t *testing.T) {
 func TestLongScripts(t *testing.T) {
 	skipLargeRequests(t)
 	t.Parallel()
-	_, clients := troupe(t, 2, 4, false)
+	_, clients := startStaticCluster(t, 2, 4, false)
 	var numbers strings.Builder
 	for i := range 30_000 {
 		fmt.Fprint(&numbers, i, ",")

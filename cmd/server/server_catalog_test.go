@@ -29,7 +29,7 @@ type sharedCatalog struct {
 
 const catalogLag = 20 * time.Millisecond
 
-func share(t *testing.T, nodes []*server.Gateway) *sharedCatalog {
+func useSharedCatalog(t *testing.T, nodes []*server.Gateway) *sharedCatalog {
 	t.Helper()
 	c := &sharedCatalog{nodes: nodes, scripts: map[string]string{}}
 	for _, g := range nodes {
@@ -74,21 +74,21 @@ func (c *sharedCatalog) Script(sha string) (string, bool) {
 	return body, ok
 }
 
-func (c *sharedCatalog) has() []string {
+func (c *sharedCatalog) storedSettings() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.settings)
 }
 
-func (c *sharedCatalog) refuse(err error) {
+func (c *sharedCatalog) failWith(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = err
 }
 
-func TestSettingsOfTheCluster(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
-		c := share(t, nodes)
+func TestClusterWideSettings(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+		c := useSharedCatalog(t, nodes)
 		get := func(at int, name string) string { return nodes[at].Server.Config.Value(name) }
 		expect(t, clients[1], "OK", "CONFIG", "SET", "timeout", 77, "hash-max-ziplist-entries", 1, "client-output-buffer-limit", "pubsub 1mb 1k 5")
 		for i := range nodes { // when it has answered
@@ -102,11 +102,11 @@ func TestSettingsOfTheCluster(t *testing.T) {
 			expect(t, clients[0], "2", "HSET", key, "a", 1, "b", 2)
 			expect(t, clients[0], "hashtable", "OBJECT", "ENCODING", key)
 		}
-		before := c.has()
+		before := c.storedSettings()
 		// A node's own stay its own.
 		expect(t, clients[1], "OK", "CONFIG", "SET", "loglevel", "debug")
-		if get(0, "loglevel") != "notice" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.has()) {
-			t.Errorf("loglevel went to others, or to the catalog: %q", c.has())
+		if get(0, "loglevel") != "notice" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.storedSettings()) {
+			t.Errorf("loglevel went to others, or to the catalog: %q", c.storedSettings())
 		}
 		// All or nothing, whatever is wrong, and wherever it belongs.
 		for _, wrong := range [][]any{
@@ -117,20 +117,20 @@ func TestSettingsOfTheCluster(t *testing.T) {
 				t.Errorf("CONFIG SET %v: %s", wrong, got)
 			}
 		}
-		c.refuse(context.DeadlineExceeded)
+		c.failWith(context.DeadlineExceeded)
 		if got := do(t, clients[1], "CONFIG", "SET", "timeout", 5, "loglevel", "notice"); !strings.HasPrefix(got, "TRYAGAIN ") {
 			t.Errorf("without a catalog: %s", got)
 		}
-		c.refuse(nil)
-		if get(1, "timeout") != "77" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.has()) {
-			t.Errorf("what was refused has changed something: %q", c.has())
+		c.failWith(nil)
+		if get(1, "timeout") != "77" || get(1, "loglevel") != "debug" || !slices.Equal(before, c.storedSettings()) {
+			t.Errorf("what was refused has changed something: %q", c.storedSettings())
 		}
 		expect(t, clients[2], "OK", "CONFIG", "SET", "timeout", 5, "loglevel", "warning")
 		if get(0, "timeout") != "5" || get(2, "loglevel") != "warning" || get(0, "loglevel") != "notice" {
 			t.Error("settings of both kinds at once")
 		}
 		expect(t, clients[0], "OK", "CONFIG", "SET", "requirepass", "secret")
-		late := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, ReadTimeout: memberPatience})
+		late := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, ReadTimeout: clusterTimeout})
 		defer late.Close()
 		if got := do(t, late, "GET", "k"); !strings.HasPrefix(got, "NOAUTH") {
 			t.Errorf("without the cluster's password: %s", got)
@@ -139,8 +139,8 @@ func TestSettingsOfTheCluster(t *testing.T) {
 }
 
 func TestScriptsInTheCatalog(t *testing.T) {
-	nodes, clients := troupe(t, 3, 16, false)
-	c := share(t, nodes)
+	nodes, clients := startStaticCluster(t, 3, 16, false)
+	c := useSharedCatalog(t, nodes)
 	const body = "return 7"
 	expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
 	if _, ok := c.Script(sha(body)); !ok {
@@ -151,26 +151,26 @@ func TestScriptsInTheCatalog(t *testing.T) {
 	}
 	expect(t, clients[1], "[1]", "SCRIPT", "EXISTS", sha(body))
 	expect(t, clients[2], "7", "EVALSHA", sha(body), 0)
-	c.refuse(fmt.Errorf("no leader"))
+	c.failWith(fmt.Errorf("no leader"))
 	expect(t, clients[0], sha("return 8"), "SCRIPT", "LOAD", "return 8")
 	expect(t, clients[2], "8", "EVALSHA", sha("return 8"), 0)
 	expect(t, clients[0], "ERR no leader", "SCRIPT", "FLUSH")
-	c.refuse(nil)
+	c.failWith(nil)
 	expect(t, clients[1], "OK", "SCRIPT", "FLUSH")
 	expect(t, clients[2], noScript, "EVALSHA", sha(body), 0)
 }
 
 // Commands for all nodes are carried out with a transaction, in the order of its queue.
-func TestWideCommandsInTransactions(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
-		share(t, nodes)
+func TestClusterWideCommandsInTransactions(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+		useSharedCatalog(t, nodes)
 		ctx := t.Context()
-		victim := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: "victim", ReadTimeout: memberPatience})
+		victim := redis.NewClient(&redis.Options{Addr: nodes[2].Addr().String(), MaxRetries: -1, PoolSize: 1, ClientName: "victim", ReadTimeout: clusterTimeout})
 		defer victim.Close()
 		expect(t, victim, "PONG", "PING")
-		id := named(t, clients[0], "victim")
+		id := clientIDByName(t, clients[0], "victim")
 		const body = "return 1"
-		words := [][]any{
+		args := [][]any{
 			{"SET", "key1", "v"}, {"CLIENT", "KILL", "ID", id}, {"CLIENT", "KILL", "ID", id}, {"GET", "key1"},
 			{"SCRIPT", "LOAD", body}, {"SCRIPT", "EXISTS", sha(body), sha("no")}, {"MGET", "key1", "key2", "key3"},
 			{"CONFIG", "SET", "timeout", "9"}, {"CONFIG", "SET", "timeout", "x"}, {"CLIENT", "LIST", "ID", id},
@@ -180,7 +180,7 @@ func TestWideCommandsInTransactions(t *testing.T) {
 			"ERR CONFIG SET failed (possibly related to argument 'timeout') - argument couldn't be parsed into an integer", "",
 			"cluster_nodes_counted:3", "OK"}
 		replies, _ := clients[0].TxPipelined(ctx, func(p redis.Pipeliner) error {
-			for _, w := range words {
+			for _, w := range args {
 				p.Do(ctx, w...)
 			}
 			return nil
@@ -192,7 +192,7 @@ func TestWideCommandsInTransactions(t *testing.T) {
 				got = err.Error()
 			}
 			if got != want[i] && !(strings.HasPrefix(want[i], "cluster_nodes") && strings.Contains(got, want[i])) {
-				t.Errorf("%v: %s, want %s", words[i], got, want[i])
+				t.Errorf("%v: %s, want %s", args[i], got, want[i])
 			}
 		}
 		if got := nodes[1].Server.Config.Value("timeout"); got != "9" {
@@ -218,8 +218,8 @@ func TestWideCommandsInTransactions(t *testing.T) {
 
 // What a node that does not answer might know or have to do is said to be so; one that
 // is down has nothing to say.
-func TestNodesThatDoNotAnswer(t *testing.T) {
-	nodes, clients := troupe(t, 3, 16, false)
+func TestClusterWideCommandsWithUnresponsiveNode(t *testing.T) {
+	nodes, clients := startStaticCluster(t, 3, 16, false)
 	where := nodes[0].Server.Env.Topology
 	follow := func(change func(d *topology.Topology)) {
 		d := *where.Load()
@@ -232,17 +232,17 @@ func TestNodesThatDoNotAnswer(t *testing.T) {
 		d.Members = append(d.Members, topology.Member{Number: 4, ID: strings.Repeat("4", 40), Name: "mute", Host: "127.0.0.1", PeerPort: 1, Incarnation: 1})
 	})
 	const body = "return 1"
-	elsewhere := named(t, clients[1], "") // any of another node
+	elsewhere := clientIDByName(t, clients[1], "") // any of another node
 	expect(t, clients[0], sha(body), "SCRIPT", "LOAD", body)
 	expect(t, clients[0], "[1]", "SCRIPT", "EXISTS", sha(body))
 	expect(t, clients[0], noScript, "EVALSHA", sha("no"), 0)
-	for _, words := range [][]any{
+	for _, args := range [][]any{
 		{"SCRIPT", "EXISTS", sha(body), sha("no")},
 		{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"CLIENT", "KILL", "1.2.3.4:5"}, {"CLIENT", "KILL", "ID", 1<<10 | 4},
 		{"CLIENT", "UNBLOCK", 1<<10 | 4}, {"SCRIPT", "FLUSH"}, {"SCRIPT", "KILL"}, {"CONFIG", "RESETSTAT"},
 	} {
-		if got := do(t, clients[0], words...); !strings.HasPrefix(got, "CLUSTERDOWN no answer from mute") {
-			t.Errorf("%v: %s", words, got)
+		if got := do(t, clients[0], args...); !strings.HasPrefix(got, "CLUSTERDOWN no answer from mute") {
+			t.Errorf("%v: %s", args, got)
 		}
 	}
 	expect(t, clients[0], "0", "CLIENT", "UNBLOCK", elsewhere)
@@ -252,9 +252,9 @@ func TestNodesThatDoNotAnswer(t *testing.T) {
 	follow(func(d *topology.Topology) {
 		d.Members[2].State, d.Members[3].State = topology.Down, topology.Down
 	})
-	for _, words := range [][]any{{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"SCRIPT", "FLUSH"}, {"CONFIG", "RESETSTAT"}} {
-		if got := do(t, clients[0], words...); strings.HasPrefix(got, "CLUSTERDOWN") {
-			t.Errorf("%v: %s", words, got)
+	for _, args := range [][]any{{"CLIENT", "LIST"}, {"CLIENT", "KILL", "TYPE", "pubsub"}, {"SCRIPT", "FLUSH"}, {"CONFIG", "RESETSTAT"}} {
+		if got := do(t, clients[0], args...); strings.HasPrefix(got, "CLUSTERDOWN") {
+			t.Errorf("%v: %s", args, got)
 		}
 	}
 	got := do(t, clients[0], "INFO", "everything")

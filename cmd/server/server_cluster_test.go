@@ -17,11 +17,11 @@ import (
 )
 
 // patience is how long a test waits for what must come.
-const patience = 20 * time.Second
+const waitTimeout = 20 * time.Second
 
 func until(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("never: ", what)
 		}
@@ -29,9 +29,9 @@ func until(t *testing.T, what string, holds func() bool) {
 }
 
 // do sends a command as it is written, and returns the reply or the error as text.
-func do(t *testing.T, c redis.UniversalClient, words ...any) string {
+func do(t *testing.T, c redis.UniversalClient, args ...any) string {
 	t.Helper()
-	v, err := c.Do(t.Context(), words...).Result()
+	v, err := c.Do(t.Context(), args...).Result()
 	if err == redis.Nil {
 		return "nil"
 	}
@@ -41,10 +41,10 @@ func do(t *testing.T, c redis.UniversalClient, words ...any) string {
 	return fmt.Sprint(v)
 }
 
-func expect(t *testing.T, c redis.UniversalClient, want string, words ...any) {
+func expect(t *testing.T, c redis.UniversalClient, want string, args ...any) {
 	t.Helper()
-	if got := do(t, c, words...); got != want {
-		t.Errorf("%v: %s, want %s", words, got, want)
+	if got := do(t, c, args...); got != want {
+		t.Errorf("%v: %s, want %s", args, got, want)
 	}
 }
 
@@ -56,17 +56,17 @@ func sha(body string) string {
 const noScript = "NOSCRIPT No matching script. Please use EVAL."
 
 // both runs a test on both drivers.
-func both(t *testing.T, test func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
+func withBothDrivers(t *testing.T, test func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
 	for _, portable := range []bool{false, true} {
 		t.Run(fmt.Sprintf("portable=%v", portable), func(t *testing.T) {
-			nodes, clients := troupe(t, 3, 16, portable)
+			nodes, clients := startStaticCluster(t, 3, 16, portable)
 			test(t, nodes, clients)
 		})
 	}
 }
 
-func TestScriptsAreTheClusters(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+func TestScriptsAreClusterWide(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		const loaded, evaluated = "return {KEYS[1], ARGV[1]}", "return redis.call('GET', KEYS[1])"
 		expect(t, clients[0], sha(loaded), "SCRIPT", "LOAD", loaded)
 		for i, g := range nodes {
@@ -107,8 +107,8 @@ func TestScriptsAreTheClusters(t *testing.T) {
 
 // A pipeline keeps its order while scripts are looked for, and a transaction finds
 // them too.
-func TestScriptsAreFoundInTheirTurn(t *testing.T) {
-	both(t, func(t *testing.T, _ []*server.Gateway, clients []*redis.Client) {
+func TestScriptFetchKeepsPipelineOrder(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, _ []*server.Gateway, clients []*redis.Client) {
 		ctx := t.Context()
 		for round := range 5 {
 			body := fmt.Sprintf("return redis.call('APPEND', KEYS[1], 'b%d')", round)
@@ -137,7 +137,7 @@ func TestScriptsAreFoundInTheirTurn(t *testing.T) {
 }
 
 func TestScriptKillReachesAllNodes(t *testing.T) {
-	nodes, clients := troupe(t, 3, 16, false)
+	nodes, clients := startStaticCluster(t, 3, 16, false)
 	const endless = "while true do end"
 	const notBusy = "NOTBUSY No scripts in execution right now."
 	expect(t, clients[0], notBusy, "SCRIPT", "KILL")
@@ -174,11 +174,11 @@ func TestScriptKillReachesAllNodes(t *testing.T) {
 }
 
 // wait sends a command whose reply comes later.
-func wait(t *testing.T, c *redis.Client, words ...any) chan string {
+func doAsync(t *testing.T, c *redis.Client, args ...any) chan string {
 	t.Helper()
 	reply := make(chan string, 1)
 	go func() {
-		v, err := c.Do(context.Background(), words...).Result()
+		v, err := c.Do(context.Background(), args...).Result()
 		if err != nil && err != redis.Nil {
 			reply <- err.Error()
 			return
@@ -188,7 +188,7 @@ func wait(t *testing.T, c *redis.Client, words ...any) chan string {
 	return reply
 }
 
-func named(t *testing.T, c *redis.Client, name string) (clientID string) {
+func clientIDByName(t *testing.T, c *redis.Client, name string) (clientID string) {
 	t.Helper()
 	for _, line := range splitLines(do(t, c, "CLIENT", "LIST")) {
 		if strings.Contains(line, " name="+name+" ") {
@@ -199,8 +199,8 @@ func named(t *testing.T, c *redis.Client, name string) (clientID string) {
 	return ""
 }
 
-func TestClientsAreTheClusters(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+func TestClientCommandsAreClusterWide(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		var others []*redis.Client
 		for i, g := range nodes {
 			c := redis.NewClient(&redis.Options{
@@ -213,7 +213,7 @@ func TestClientsAreTheClusters(t *testing.T) {
 		}
 		var ids []string
 		for i := range others {
-			id := named(t, clients[0], fmt.Sprint("client", i))
+			id := clientIDByName(t, clients[0], fmt.Sprint("client", i))
 			expect(t, others[i], id, "CLIENT", "ID")
 			if slices.Contains(ids, id) {
 				t.Errorf("two clients are %s", id)
@@ -226,7 +226,7 @@ func TestClientsAreTheClusters(t *testing.T) {
 		}
 		for at := range others {
 			for _, how := range []struct{ word, want string }{{"TIMEOUT", "<nil>"}, {"ERROR", "UNBLOCKED client unblocked via CLIENT UNBLOCK"}} {
-				got := wait(t, others[at], "BLPOP", "nothing", 0)
+				got := doAsync(t, others[at], "BLPOP", "nothing", 0)
 				until(t, "unblocked", func() bool { return do(t, clients[1], "CLIENT", "UNBLOCK", ids[at], how.word) == "1" })
 				if v := <-got; v != how.want {
 					t.Errorf("unblocked by %s: %s", how.word, v)
@@ -244,7 +244,7 @@ func TestClientsAreTheClusters(t *testing.T) {
 			t.Error("a killed client goes on")
 		}
 		for _, g := range nodes {
-			sub := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: memberPatience}).Subscribe(t.Context(), "news")
+			sub := redis.NewClient(&redis.Options{Addr: g.Addr().String(), ReadTimeout: clusterTimeout}).Subscribe(t.Context(), "news")
 			if _, err := sub.Receive(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -257,23 +257,23 @@ func TestClientsAreTheClusters(t *testing.T) {
 	})
 }
 
-func TestInfoOfTheCluster(t *testing.T) {
-	both(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+func TestClusterWideInfo(t *testing.T) {
+	withBothDrivers(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		for i := range 90 {
 			expect(t, clients[i%3], "OK", "SET", fmt.Sprint("key", i), "v")
 		}
-		section := func(c *redis.Client, words ...any) map[string]string {
+		section := func(c *redis.Client, args ...any) map[string]string {
 			fields := map[string]string{}
-			for _, line := range splitLines(do(t, c, words...)) {
+			for _, line := range splitLines(do(t, c, args...)) {
 				name, value, _ := strings.Cut(line, ":")
 				fields[name] = value
 			}
 			return fields
 		}
-		for _, words := range [][]any{{"INFO", "everything"}, {"INFO", "Cluster_Totals"}} {
+		for _, args := range [][]any{{"INFO", "everything"}, {"INFO", "Cluster_Totals"}} {
 			var got map[string]string
 			until(t, "all are counted", func() bool { // loops add what they have counted after their turn
-				got = section(clients[1], words...)
+				got = section(clients[1], args...)
 				return got["cluster_total_connections_received"] == "3"
 			})
 			for name, want := range map[string]string{
@@ -281,7 +281,7 @@ func TestInfoOfTheCluster(t *testing.T) {
 				"cluster_keys": "90", "cluster_expires": "0", "cluster_connected_clients": "3", "cluster_shards": "16", "cluster_shards_down": "0",
 			} {
 				if got[name] != want {
-					t.Errorf("%v: %s is %q, want %s", words, name, got[name], want)
+					t.Errorf("%v: %s is %q, want %s", args, name, got[name], want)
 				}
 			}
 			var commands int
@@ -311,8 +311,8 @@ func TestInfoOfTheCluster(t *testing.T) {
 }
 
 // What is about keys works for those on other nodes.
-func TestDebugOfTheCluster(t *testing.T) {
-	nodes, clients := troupe(t, 3, 16, false)
+func TestClusterWideDebug(t *testing.T) {
+	nodes, clients := startStaticCluster(t, 3, 16, false)
 	for _, g := range nodes {
 		limits := *g.Server.Limits.Load()
 		limits.Debug = session.DebugAll
@@ -338,14 +338,14 @@ func TestDebugOfTheCluster(t *testing.T) {
 	}
 }
 
-func TestShutdownEndsOneNode(t *testing.T) {
-	nodes, clients := troupe(t, 3, 16, false)
+func TestShutdownStopsOnlyOneNode(t *testing.T) {
+	nodes, clients := startStaticCluster(t, 3, 16, false)
 	if err := clients[1].WithTimeout(2*time.Second).Do(t.Context(), "SHUTDOWN", "NOSAVE").Err(); err == nil {
 		t.Error("SHUTDOWN was answered")
 	}
 	select {
 	case <-nodes[1].Done():
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Error("the node was not told")
 	}
 	for _, at := range []int{0, 2} {

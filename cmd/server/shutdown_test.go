@@ -23,8 +23,8 @@ func busyShard(t *testing.T, g *server.Gateway) (release func()) {
 }
 
 // TestShutdownHandsOver: SHUTDOWN takes nothing with it, and can be called off.
-func TestShutdownHandsOver(t *testing.T) {
-	nodes, clients := members(t, 3)
+func TestShutdownHandsOff(t *testing.T) {
+	nodes, clients := startCluster(t, 3)
 	const keys = 300
 	for i := range keys {
 		if err := clients[i%3].Set(t.Context(), fmt.Sprint("k", i), i, 0).Err(); err != nil {

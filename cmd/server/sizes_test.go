@@ -11,9 +11,9 @@ import (
 
 // TestSizeOfTheCluster: a client's DBSIZE counts what was written before it in its pipeline, and nothing behind it, on
 // whichever nodes the keys are.
-func TestSizeOfTheCluster(t *testing.T) {
+func TestPipelinedDBSize(t *testing.T) {
 	for _, portable := range []bool{false, true} {
-		_, clients := troupe(t, 3, 16, portable)
+		_, clients := startStaticCluster(t, 3, 16, portable)
 		pipe, ctx := clients[1].Pipeline(), t.Context()
 		for i := range 40 {
 			pipe.Set(ctx, fmt.Sprint("key", i), i, 0)
@@ -37,8 +37,8 @@ func TestSizeOfTheCluster(t *testing.T) {
 }
 
 // TestSizeIsOfOneMoment: while keys come and go in pairs, on different nodes, their number is even.
-func TestSizeIsOfOneMoment(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+func TestDBSizeIsAtomic(t *testing.T) {
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	var writers sync.WaitGroup
 	var over atomic.Bool
@@ -66,8 +66,8 @@ func TestSizeIsOfOneMoment(t *testing.T) {
 }
 
 // TestScanTogether: clients of three nodes walk over all keys side by side.
-func TestScanTogether(t *testing.T) {
-	_, clients := troupe(t, 3, 16, false)
+func TestConcurrentScans(t *testing.T) {
+	_, clients := startStaticCluster(t, 3, 16, false)
 	ctx := t.Context()
 	for i := range 300 {
 		if err := clients[0].Set(ctx, fmt.Sprint("key", i), i, 0).Err(); err != nil {

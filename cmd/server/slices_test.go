@@ -13,7 +13,7 @@ import (
 
 // TestLongCommandsHoldUpNobody: while one client's command makes a value of a million elements, others use other keys of the same
 // shards, and nobody sees a part of the value.
-func TestLongCommandsHoldUpNobody(t *testing.T) {
+func TestLongCommandsDoNotBlockOthers(t *testing.T) {
 	for _, c := range []struct {
 		nodes, all int
 		add, size  string
@@ -22,24 +22,24 @@ func TestLongCommandsHoldUpNobody(t *testing.T) {
 		{1, 200_000, "ZADD", "ZCARD", [][]any{{"ZUNIONSTORE", "to", 2, "a", "b"}, {"ZRANGESTORE", "range", "to", 0, -1}}},
 		{3, 1_000_000, "SADD", "SCARD", [][]any{{"SUNIONSTORE", "to", "a", "b"}}},
 	} {
-		_, clients := troupe(t, c.nodes, 4, false)
+		_, clients := startStaticCluster(t, c.nodes, 4, false)
 		for i := range clients {
 			clients[i] = clients[i].WithTimeout(time.Minute)
 		}
 		addReport(t, clients[0], c.add, "a", 0, c.all/2)
 		addReport(t, clients[0], c.add, "b", c.all/2, c.all/2)
 		for _, store := range c.stores {
-			t.Run(store[0].(string), func(t *testing.T) { alongside(t, clients, store, []any{c.size, store[1]}, int64(c.all)) })
+			t.Run(store[0].(string), func(t *testing.T) { runAlongside(t, clients, store, []any{c.size, store[1]}, int64(c.all)) })
 		}
 	}
 }
 
 // fewest is how many commands others get through at least while a long one runs. It keeps them waiting some hundred times for
 // a moment each; if it kept a shard or an event loop they would get through about two.
-const fewest = 20
+const minConcurrentCommands = 20
 
 // alongside runs a long command, whose reply is want, and others meanwhile. size asks for the size of what it makes.
-func alongside(t *testing.T, clients []*redis.Client, long, size []any, want int64) {
+func runAlongside(t *testing.T, clients []*redis.Client, long, size []any, want int64) {
 	ctx, other := context.Background(), clients[len(clients)-1]
 	var over atomic.Bool
 	sizes := make(chan struct{})
@@ -66,7 +66,7 @@ func alongside(t *testing.T, clients []*redis.Client, long, size []any, want int
 				t.Error(err)
 			}
 			<-sizes
-			if t.Logf("%d commands meanwhile", done); done < fewest {
+			if t.Logf("%d commands meanwhile", done); done < minConcurrentCommands {
 				t.Errorf("others have only got through %d commands", done)
 			}
 			return
@@ -95,16 +95,16 @@ func addReport(t *testing.T, c *redis.Client, add, key string, first, n int) {
 }
 
 // TestCopiesInSlices: large values of all types come whole to keys of other shards and nodes, and other databases.
-func TestCopiesInSlices(t *testing.T) {
+func TestCopyInSlices(t *testing.T) {
 	t.Setenv("TROUPE_TEST_SLICES", "50")
 	for nodes := 1; nodes <= 3; nodes += 2 {
-		_, clients := troupe(t, nodes, 4, false)
+		_, clients := startStaticCluster(t, nodes, 4, false)
 		c, ctx := clients[0], context.Background()
-		do := func(words ...any) any {
+		do := func(args ...any) any {
 			t.Helper()
-			got, err := c.Do(ctx, words...).Result()
+			got, err := c.Do(ctx, args...).Result()
 			if err != nil && err != redis.Nil {
-				t.Fatalf("%v: %v", words, err)
+				t.Fatalf("%v: %v", args, err)
 			}
 			return got
 		}
@@ -112,16 +112,16 @@ func TestCopiesInSlices(t *testing.T) {
 		long := strings.Repeat("x", 100)
 		for i := 0; i < n; i += 1000 {
 			for _, add := range []string{"SADD", "ZADD", "HSET", "RPUSH"} {
-				words := []any{add, add}
+				args := []any{add, add}
 				for at := i; at < i+1000; at++ {
 					if add == "ZADD" {
-						words = append(words, at%77)
+						args = append(args, at%77)
 					}
-					if words = append(words, fmt.Sprint(at, long)); add == "HSET" {
-						words = append(words, at)
+					if args = append(args, fmt.Sprint(at, long)); add == "HSET" {
+						args = append(args, at)
 					}
 				}
-				do(words...)
+				do(args...)
 			}
 		}
 		for range 300 {
@@ -131,11 +131,11 @@ func TestCopiesInSlices(t *testing.T) {
 		do("XREADGROUP", "GROUP", "group", "me", "COUNT", 20, "STREAMS", "XADD", ">")
 		for _, kind := range []string{"SADD", "ZADD", "HSET", "RPUSH", "XADD"} {
 			look := func(key string) string {
-				words := map[string][]any{
+				args := map[string][]any{
 					"SADD": {"SORT", key, "ALPHA"}, "ZADD": {"ZRANGE", key, 0, -1, "WITHSCORES"}, "HSET": {"HGETALL", key},
 					"RPUSH": {"LRANGE", key, 0, -1}, "XADD": {"XINFO", "STREAM", key, "FULL", "COUNT", 0},
 				}[kind]
-				return fmt.Sprint(do("OBJECT", "ENCODING", key), do("PEXPIRETIME", key), do(words...))
+				return fmt.Sprint(do("OBJECT", "ENCODING", key), do("PEXPIRETIME", key), do(args...))
 			}
 			do("PEXPIREAT", kind, 99_999_999_999_999)
 			want := look(kind)

@@ -8,8 +8,8 @@ import (
 )
 
 // TestSlowlogOfAllNodes: any node shows the slow commands and latencies of all, the latest first, and empties all logs.
-func TestSlowlogOfAllNodes(t *testing.T) {
-	nodes, clients := troupe(t, 3, 6, false)
+func TestClusterWideSlowlog(t *testing.T) {
+	nodes, clients := startStaticCluster(t, 3, 6, false)
 	ctx := t.Context()
 	if err := clients[0].SlowLogGet(ctx, 1).Err(); err != nil {
 		t.Fatal(err)

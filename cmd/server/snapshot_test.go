@@ -78,7 +78,7 @@ func checkPointInTime(t *testing.T, writer string, file []byte) {
 	if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g, c := startNode(t, keeping(dir, &told{}))
+	g, c := startNode(t, rdbConfig(dir, &messageLog{}))
 	defer g.Stop()
 	sum := 0
 	for i := range accounts {
@@ -130,7 +130,7 @@ func TestEverySnapshotIsOnePointInTime(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size, "nodes"), func(t *testing.T) {
-			configs, dir := founders(t, size), t.TempDir()
+			configs, dir := bootstrapConfigs(t, size), t.TempDir()
 			configs[0].Dump = server.DumpConfig{Dir: dir, Name: "dump.rdb"}
 			nodes, clients := maxIdleChunks(t, configs)
 			for _, g := range nodes {

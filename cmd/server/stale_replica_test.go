@@ -44,7 +44,7 @@ func (b *syncBuffer) contains(text string) bool {
 
 // startObserved starts n nodes, and waits until each has its share of the shards and its replicas.
 func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
-	c := &observedCluster{t: t, configs: founders(t, n)}
+	c := &observedCluster{t: t, configs: bootstrapConfigs(t, n)}
 	ports, err := freeport.Find(3 * n)
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func startObserved(t *testing.T, n, replicationFactor int) *observedCluster {
 	return c
 }
 
-func (c *observedCluster) directory(i int) *topology.Topology {
+func (c *observedCluster) topologyOf(i int) *topology.Topology {
 	return c.nodes[i].Node.Env.Topology.Load()
 }
 
@@ -90,7 +90,7 @@ func (c *observedCluster) index(n topology.MemberNumber) int {
 // fill writes ten keys whose primary is node i, and returns them. Each key's value is its name.
 func (c *observedCluster) fill(i int) (keys []string) {
 	for n := 0; len(keys) < 10; n++ {
-		if key := fmt.Sprint("key", n); c.directory(i).IsLocal(c.nodes[i].Node.Env.ShardOf([]byte(key))) {
+		if key := fmt.Sprint("key", n); c.topologyOf(i).IsLocal(c.nodes[i].Node.Env.ShardOf([]byte(key))) {
 			expect(c.t, c.clients[i], "OK", "SET", key, key)
 			keys = append(keys, key)
 		}
@@ -145,7 +145,7 @@ func (c *observedCluster) acknowledgeLoss(i int, kind string) {
 	eventually(t, "the end of the report", func() bool { return reported("0") && c.finding(i, "data_lost") == nil })
 }
 
-func (c *observedCluster) forget(i, dead int) {
+func (c *observedCluster) removeNode(i, dead int) {
 	eventually(c.t, "the node to be removed", func() bool {
 		return c.clients[i].Do(c.t.Context(), "TROUPE", "REMOVE", c.configs[dead].Cluster.Name, "YES").Err() == nil
 	})
@@ -159,7 +159,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 			t.Parallel()
 			c := startObserved(t, 3, 2)
 			const primary = 1
-			replica := c.index(c.directory(primary).LocalMember().InSync[0].Member)
+			replica := c.index(c.topologyOf(primary).LocalMember().InSync[0].Member)
 			keys := c.fill(primary)
 
 			resume := sync.OnceFunc(c.nodes[replica].BlockReplication())
@@ -172,7 +172,7 @@ func TestStaleReplicaIsPreferredToNothing(t *testing.T) {
 				restarted, _ := maxIdleChunks(t, c.configs[primary:primary+1])
 				t.Cleanup(restarted[0].Stop)
 			} else {
-				c.forget(replica, primary)
+				c.removeNode(replica, primary)
 			}
 			c.acknowledgeLoss(replica, "stale_replica")
 			c.awaitKeys(replica, keys[1:])
@@ -185,6 +185,6 @@ func TestEmptiedShardsAreReported(t *testing.T) {
 	c := startObserved(t, 3, 1)
 	c.fill(1)
 	c.stops[1]()
-	c.forget(0, 1)
+	c.removeNode(0, 1)
 	c.acknowledgeLoss(0, "emptied")
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // TestFill: a status has what was reported, and says what nobody has.
-func TestFill(t *testing.T) {
+func TestAddReport(t *testing.T) {
 	d := &topology.Topology{
 		Slots: topology.EvenSlots(4), Epoch: 9, Self: 1,
 		Members: []topology.Member{{Number: 1}, {Number: 2}, {Number: 3}},

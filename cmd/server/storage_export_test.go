@@ -10,7 +10,7 @@ import (
 func (g *Gateway) Log() *changelog.Log { return g.storage.log }
 
 // TakeCopy ends the copy that the node has of another process's shards.
-func (g *Gateway) TakeCopy(of topology.IncarnationID) (*replay.State, error) {
+func (g *Gateway) PromoteReplica(of topology.IncarnationID) (*replay.State, error) {
 	return g.storage.replication.Promote(of)
 }
 

@@ -32,7 +32,7 @@ func allocated(dir string) (bytes int64) {
 func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 	t.Parallel()
 	const reserved, keepSize = 16 << 20, 1
-	configs, dir := founders(t, 1), t.TempDir()
+	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir = dir
 	nodes, clients := maxIdleChunks(t, configs)
 	mustDo(t, clients[0], "SET", "k", "v")
@@ -56,7 +56,7 @@ func TestReservedSpaceIsReleasedAfterACrash(t *testing.T) {
 
 func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 	t.Parallel()
-	configs := founders(t, 3)
+	configs := bootstrapConfigs(t, 3)
 	for i := range configs {
 		configs[i].Cluster.Dir = t.TempDir()
 	}
@@ -78,22 +78,22 @@ func TestDataOfAFailedOverNodeIsRemoved(t *testing.T) {
 		}
 		return false
 	})
-	var said told
-	configs[2].Progress = said.say
+	var output messageLog
+	configs[2].Progress = output.add
 	nodes, _ = maxIdleChunks(t, configs[2:])
 	defer nodes[0].Stop()
 	eventually(t, "the removal of the old data", func() bool {
 		left, _ := filepath.Glob(filepath.Join(configs[2].Cluster.Dir, "data-set-aside-*"))
 		return len(left) == 0
 	})
-	if !strings.Contains(said.text(), "data-set-aside-") {
-		t.Errorf("no data was set aside: %s", said.text())
+	if !strings.Contains(output.text(), "data-set-aside-") {
+		t.Errorf("no data was set aside: %s", output.text())
 	}
 }
 
 func TestDataThatMayBeTheLastCopyIsKeptWithinALimit(t *testing.T) {
 	t.Parallel()
-	configs, dir := founders(t, 1), t.TempDir()
+	configs, dir := bootstrapConfigs(t, 1), t.TempDir()
 	configs[0].Cluster.Dir = dir
 	aside := func(i int) string { return filepath.Join(dir, fmt.Sprint("data-set-aside-", i)) }
 	for i := range 4 {

@@ -8,10 +8,10 @@ import (
 )
 
 // TestTopics: each topic of messages between nodes has a letter of its own.
-func TestTopics(t *testing.T) {
+func TestTopicsAreUnique(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
-	for _, folder := range []string{"session", "pubsub", "conn", "settings", "tracking", "export", "importer"} {
-		more, _ := filepath.Glob(filepath.Join(folder, "*.go"))
+	for _, dir := range []string{"session", "pubsub", "conn", "settings", "tracking", "export", "importer"} {
+		more, _ := filepath.Glob(filepath.Join(dir, "*.go"))
 		files = append(files, more...)
 	}
 	topic, found := regexp.MustCompile(`(\w+)\s+peer\.Topic = ('.')`), map[string]string{}

@@ -16,19 +16,19 @@ import (
 )
 
 // speak opens a connection to a node that speaks RESP3.
-func speak(t *testing.T, g *server.Gateway) *wire {
+func dialRESP3(t *testing.T, g *server.Gateway) *respClient {
 	t.Helper()
-	w := dialWire(t, g)
+	w := dialRESP(t, g)
 	w.send("HELLO 3")
-	w.one()
+	w.readReply()
 	return w
 }
 
 // anywhere runs a test on one node and on three.
-func anywhere(t *testing.T, f func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
+func onOneAndThreeNodes(t *testing.T, f func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client)) {
 	for _, n := range []int{1, 3} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
-			nodes, clients := troupe(t, n, 16, false)
+			nodes, clients := startStaticCluster(t, n, 16, false)
 			f(t, nodes, clients)
 		})
 	}
@@ -37,9 +37,9 @@ func anywhere(t *testing.T, f func(t *testing.T, nodes []*server.Gateway, client
 // TestTracking: clients of any node are told of changes of keys on any node that they have read, once, behind the reply
 // of the command that makes them.
 func TestTracking(t *testing.T) {
-	anywhere(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		for i, g := range nodes {
-			w, other := speak(t, g), clients[(i+1)%len(clients)]
+			w, other := dialRESP3(t, g), clients[(i+1)%len(clients)]
 			w.do("CLIENT TRACKING ON", "+OK")
 			for k := range 12 {
 				key := fmt.Sprint("k", i, ":", k)
@@ -78,9 +78,9 @@ func TestTracking(t *testing.T) {
 
 // TestTrackingModes: prefixes, redirection to a client of another node, and who does not want to hear of its own changes.
 func TestTrackingModes(t *testing.T) {
-	anywhere(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
+	onOneAndThreeNodes(t, func(t *testing.T, nodes []*server.Gateway, clients []*redis.Client) {
 		last := len(nodes) - 1
-		w, wide, other := speak(t, nodes[0]), speak(t, nodes[last]), clients[len(nodes)/2]
+		w, wide, other := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[last]), clients[len(nodes)/2]
 		wide.do("CLIENT TRACKING ON BCAST PREFIX u: PREFIX v: NOLOOP", "+OK")
 		for k := range 12 {
 			key := fmt.Sprint("u:", k)
@@ -90,7 +90,7 @@ func TestTrackingModes(t *testing.T) {
 			expect(t, other, "OK", "SET", fmt.Sprint("x:", k), 1)
 		}
 		wide.send("CLIENT ID")
-		id := wide.one()[1:]
+		id := wide.readReply()[1:]
 		w.do("CLIENT TRACKING ON NOLOOP REDIRECT "+id, "+OK")
 		w.do("CLIENT GETREDIR", ":"+id)
 		for k := range 12 {
@@ -110,69 +110,69 @@ func TestTrackingModes(t *testing.T) {
 }
 
 // cacher keeps copies of what it reads, as CLIENT TRACKING says.
-type cacher struct {
-	*wire
-	mu     sync.Mutex
-	copies map[string]string
-	asked  chan string // keys whose values have been asked for, in their order
-	told   int         // invalidations
+type cachingClient struct {
+	*respClient
+	mu            sync.Mutex
+	cache         map[string]string
+	pending       chan string // keys whose values have been asked for, in their order
+	invalidations int         // invalidations
 }
 
-func newCacher(t *testing.T, g *server.Gateway, mode string) *cacher {
-	c := &cacher{wire: speak(t, g), copies: map[string]string{}, asked: make(chan string, 1000)}
+func newCachingClient(t *testing.T, g *server.Gateway, mode string) *cachingClient {
+	c := &cachingClient{respClient: dialRESP3(t, g), cache: map[string]string{}, pending: make(chan string, 1000)}
 	c.do("CLIENT TRACKING ON "+mode, "+OK")
 	c.SetDeadline(time.Time{})
 	return c
 }
 
 // listen takes replies and what has become out of date until the connection ends.
-func (c *cacher) listen() {
+func (c *cachingClient) listen() {
 	for {
 		kind, err := c.in.Peek(1)
 		if err != nil {
 			return
 		}
 		push := kind[0] == '>' // before the next read overwrites it
-		text := c.one()
+		text := c.readReply()
 		c.mu.Lock()
 		switch key, stale := strings.CutPrefix(text, "invalidate "); {
-		case !push && len(c.asked) == 0:
+		case !push && len(c.pending) == 0:
 			c.t.Errorf("a reply to nothing: %q", text)
 		case !push:
-			if key := <-c.asked; text[0] != '-' { // a node may not have been reachable
-				c.copies[key] = text
+			if key := <-c.pending; text[0] != '-' { // a node may not have been reachable
+				c.cache[key] = text
 			}
 		case !stale:
 			c.t.Errorf("told %q", text)
 		case key == "_":
-			clear(c.copies)
-			c.told++
+			clear(c.cache)
+			c.invalidations++
 		default:
 			for _, k := range strings.Fields(key) {
-				delete(c.copies, k)
+				delete(c.cache, k)
 			}
-			c.told++
+			c.invalidations++
 		}
 		c.mu.Unlock()
 	}
 }
 
 // read asks for a key unless there is a copy.
-func (c *cacher) read(key string) {
+func (c *cachingClient) read(key string) {
 	c.mu.Lock()
-	_, known := c.copies[key]
+	_, known := c.cache[key]
 	c.mu.Unlock()
 	if !known {
-		c.asked <- key
+		c.pending <- key
 		c.send("GET " + key)
 	}
 }
 
 // outdated returns a copy that differs from the data, "" if there is none.
-func (c *cacher) outdated(other *redis.Client) string {
+func (c *cachingClient) outdated(other *redis.Client) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key, copied := range c.copies {
+	for key, copied := range c.cache {
 		now, err := other.Get(context.Background(), key).Result()
 		if err == redis.Nil {
 			now = "_"
@@ -186,15 +186,15 @@ func (c *cacher) outdated(other *redis.Client) string {
 
 // TestCopiesEqualTheData: copies that clients of all nodes keep are as the data is, once nobody changes that any more:
 // whatever has changed it, wherever its shard has moved meanwhile, and which streams between nodes have broken.
-func TestCopiesEqualTheData(t *testing.T) {
+func TestClientCachesConverge(t *testing.T) {
 	const keys = 300
-	s := newStage(t, 3, 16)
-	var caches []*cacher
+	s := newMoveRig(t, 3, 16)
+	var caches []*cachingClient
 	var listening, reading, writing sync.WaitGroup
 	stop := make(chan struct{})
 	for i, g := range s.nodes {
 		for _, mode := range []string{"", "BCAST PREFIX k", "NOLOOP"} {
-			c := newCacher(t, g, mode)
+			c := newCachingClient(t, g, mode)
 			caches = append(caches, c)
 			listening.Go(c.listen)
 			reading.Go(func() {
@@ -217,7 +217,7 @@ func TestCopiesEqualTheData(t *testing.T) {
 	writing.Go(func() {
 		for i := range s.nodes {
 			time.Sleep(200 * time.Millisecond)
-			s.nodes[i].Sever(topology.MemberNumber((i+1)%3 + 1))
+			s.nodes[i].BreakConns(topology.MemberNumber((i+1)%3 + 1))
 		}
 	})
 	writing.Wait()
@@ -233,7 +233,7 @@ func TestCopiesEqualTheData(t *testing.T) {
 			return reason == ""
 		})
 		c.mu.Lock()
-		t.Logf("%d copies at the end, told %d times", len(c.copies), c.told)
+		t.Logf("%d copies at the end, told %d times", len(c.cache), c.invalidations)
 		c.mu.Unlock()
 		c.Close()
 	}
@@ -276,9 +276,9 @@ func changeKeys(c *redis.Client, seed uint64, keys int) {
 
 // TestTrackingKeepsTheOrder: once a write is answered, clients of the same node hear of it before any later reply, and
 // those who follow prefixes hear of a transaction in one message, whichever nodes have the keys.
-func TestTrackingKeepsTheOrder(t *testing.T) {
-	nodes, clients := troupe(t, 3, 16, false)
-	w, wide := speak(t, nodes[0]), speak(t, nodes[0])
+func TestInvalidationOrder(t *testing.T) {
+	nodes, clients := startStaticCluster(t, 3, 16, false)
+	w, wide := dialRESP3(t, nodes[0]), dialRESP3(t, nodes[0])
 	w.do("CLIENT TRACKING ON", "+OK")
 	wide.do("CLIENT TRACKING ON BCAST PREFIX key1:", "+OK")
 	k := keysOn(nodes, 1)
@@ -287,15 +287,15 @@ func TestTrackingKeepsTheOrder(t *testing.T) {
 	for range rounds {
 		key := keysOn(nodes, 0)[1]
 		w.send("GET " + key)
-		w.one()
+		w.readReply()
 		expect(t, clients[0], "OK", "SET", key, 1)
 		w.send("PING")
-		if first, _ := w.one(), w.one(); first == "invalidate "+key {
+		if first, _ := w.readReply(), w.readReply(); first == "invalidate "+key {
 			inOrder++
 		}
 		expect(t, clients[0], "OK", "MSET", k[0], 1, k[1], 1, k[2], 1)
 		for told := 0; told < len(k); {
-			keys := strings.Fields(wide.one())[1:]
+			keys := strings.Fields(wide.readReply())[1:]
 			if told += len(keys); slices.Equal(keys, k) {
 				together++
 			}

@@ -31,8 +31,8 @@ func infoNumber(t testing.TB, c *redis.Client, field string) int {
 }
 
 // What does not belong at the ports between nodes shows in INFO, port by port.
-func TestTurnedAway(t *testing.T) {
-	_, clients := members(t, 2)
+func TestInvalidInputOnInternalPortsIsCounted(t *testing.T) {
+	_, clients := startCluster(t, 2)
 	c := clients[0]
 	st := status(t, c)
 	n := st.Node(st.Self)

@@ -18,20 +18,20 @@ import (
 )
 
 // visitor is a connection whose replies are compared as text.
-type visitor struct {
+type textClient struct {
 	*resp.Conn
 	t *testing.T
 }
 
 // visit connects to a node, and logs in if there are words for AUTH.
-func visit(t *testing.T, g *server.Gateway, auth ...string) visitor {
+func dialAs(t *testing.T, g *server.Gateway, auth ...string) textClient {
 	t.Helper()
-	c, err := resp.Dial(g.Addr().String(), long)
+	c, err := resp.Dial(g.Addr().String(), longTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	v := visitor{c, t}
+	v := textClient{c, t}
 	if len(auth) > 0 {
 		v.expect("AUTH "+strings.Join(auth, " "), "OK")
 	}
@@ -47,15 +47,15 @@ func flat(v resp.Value) string {
 }
 
 // expect sends an inline command, or none, and looks for want in the next reply. The end of the connection is "closed".
-func (v visitor) expect(line, want string) string {
+func (v textClient) expect(line, want string) string {
 	v.t.Helper()
 	if line != "" {
 		_ = v.SendRaw([]byte(line + "\r\n"))
 	}
 	began := time.Now()
-	reply, err := v.Read(long)
+	reply, err := v.Read(longTimeout)
 	got := flat(reply)
-	if err != nil && time.Since(began) < long {
+	if err != nil && time.Since(began) < longTimeout {
 		got = "closed"
 	}
 	if !strings.Contains(got, want) {
@@ -72,8 +72,8 @@ func aclFile(t *testing.T, text string) string {
 	return name
 }
 
-func TestUsersOfACluster(t *testing.T) {
-	configs := founders(t, 3)
+func TestClusterWideUsers(t *testing.T) {
+	configs := bootstrapConfigs(t, 3)
 	for i := range configs {
 		configs[i].Cluster.Expect = 2
 		configs[i].Users.File = aclFile(t, "user default off\nuser admin on >a ~* &* +@all\nuser old on >o +@all\n")
@@ -81,7 +81,7 @@ func TestUsersOfACluster(t *testing.T) {
 	nodes, _ := maxIdleChunks(t, configs[:2])
 	t.Cleanup(nodes[0].Stop)
 	t.Cleanup(nodes[1].Stop)
-	admin := visit(t, nodes[0], "admin", "a")
+	admin := dialAs(t, nodes[0], "admin", "a")
 	admin.expect("ACL DELUSER old", "1")
 	admin.expect("ACL SETUSER app on >p ~app:* &news +@all", "OK")
 
@@ -89,7 +89,7 @@ func TestUsersOfACluster(t *testing.T) {
 	late, _ := maxIdleChunks(t, configs[2:])
 	t.Cleanup(late[0].Stop)
 	nodes = append(nodes, late[0])
-	first := visit(t, late[0]) // its file is out of date
+	first := dialAs(t, late[0]) // its file is out of date
 	first.expect("GET app:1", "NOAUTH")
 	first.expect("AUTH old o", "WRONGPASS")
 	first.expect("AUTH app p", "OK")
@@ -98,14 +98,14 @@ func TestUsersOfACluster(t *testing.T) {
 		admin.expect("ACL SETUSER app "+[]string{"-echo", "+echo"}[i%2], "OK")
 		first.expect("ECHO allowed", []string{"NOPERM", "allowed"}[i%2])
 	}
-	changesAtOnce(t, nodes)
-	scriptsObey(t, nodes)
+	checkConcurrentACLChanges(t, nodes)
+	checkScriptACLs(t, nodes)
 
 	admin.expect("ACL SAVE", "OK")
 	if text, _ := os.ReadFile(configs[2].Users.File); !strings.Contains(string(text), "user app on #") || strings.Contains(string(text), "user old") {
 		t.Errorf("another node's file after ACL SAVE:\n%s", text)
 	}
-	listens, waits := visit(t, nodes[1], "app", "p"), visit(t, nodes[1], "app", "p")
+	listens, waits := dialAs(t, nodes[1], "app", "p"), dialAs(t, nodes[1], "app", "p")
 	listens.expect("SUBSCRIBE news", "subscribe")
 	waits.expect("PING\r\nBLPOP app:list 0", "PONG")
 	admin.expect("ACL SETUSER app resetchannels", "OK")
@@ -114,14 +114,14 @@ func TestUsersOfACluster(t *testing.T) {
 	first.expect("", "closed")
 	waits.expect("", "closed")
 	admin.expect("ACL LOAD", "OK")
-	visit(t, nodes[2], "app", "p")
+	dialAs(t, nodes[2], "app", "p")
 }
 
 // changesAtOnce: of changes to one user at all nodes at the same time, none is lost.
-func changesAtOnce(t *testing.T, nodes []*server.Gateway) {
+func checkConcurrentACLChanges(t *testing.T, nodes []*server.Gateway) {
 	var all sync.WaitGroup
 	for n, g := range nodes {
-		c := visit(t, g, "admin", "a")
+		c := dialAs(t, g, "admin", "a")
 		all.Go(func() {
 			for i := range 5 {
 				c.expect(fmt.Sprintf("ACL SETUSER many (~key%d%d)", n, i), "OK")
@@ -129,21 +129,21 @@ func changesAtOnce(t *testing.T, nodes []*server.Gateway) {
 		})
 	}
 	all.Wait()
-	if got := visit(t, nodes[0], "admin", "a").expect("ACL GETUSER many", ""); strings.Count(got, "~key") != 5*len(nodes) {
+	if got := dialAs(t, nodes[0], "admin", "a").expect("ACL GETUSER many", ""); strings.Count(got, "~key") != 5*len(nodes) {
 		t.Errorf("got %s", got)
 	}
 }
 
 // scriptsObey: a script has its user's rules whether it runs at the client's node, at another one, or over several. It runs
 // once, and is logged once.
-func scriptsObey(t *testing.T, nodes []*server.Gateway) {
-	admin := visit(t, nodes[0], "admin", "a")
+func checkScriptACLs(t *testing.T, nodes []*server.Gateway) {
+	admin := dialAs(t, nodes[0], "admin", "a")
 	admin.expect("ACL LOG RESET", "OK")
 	const steal = `EVAL "redis.call('incr', KEYS[1]) return redis.call('get', '{' .. KEYS[1] .. '}')"`
 	admin.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('steal', function(k) return redis.call('get', '{' .. k[1] .. '}') end)"`, "l")
 	var all sync.WaitGroup
 	for i := range 12 {
-		c := visit(t, nodes[i%2], "app", "p")
+		c := dialAs(t, nodes[i%2], "app", "p")
 		all.Go(func() {
 			key := fmt.Sprint("app:", i)
 			c.expect(steal+" 1 "+key, "can't access")
@@ -163,13 +163,13 @@ func scriptsObey(t *testing.T, nodes []*server.Gateway) {
 	}
 }
 
-func aloneConfig() server.Config {
+func standaloneConfig() server.Config {
 	cfg := server.DefaultConfig()
 	cfg.Port, cfg.Loops, cfg.Logger = 0, 1, slog.New(slog.DiscardHandler)
 	return cfg
 }
 
-func startAlone(t *testing.T, cfg server.Config) *server.Gateway {
+func startStandalone(t *testing.T, cfg server.Config) *server.Gateway {
 	t.Helper()
 	g, err := server.Start(cfg)
 	if err != nil {
@@ -180,8 +180,8 @@ func startAlone(t *testing.T, cfg server.Config) *server.Gateway {
 }
 
 // TestUsersOverARestart: the catalog on the disk has the users. A node that is alone goes by its configuration, as Redis does.
-func TestUsersOverARestart(t *testing.T) {
-	cfg := founders(t, 1)[0]
+func TestUsersSurviveRestart(t *testing.T) {
+	cfg := bootstrapConfigs(t, 1)[0]
 	cfg.Cluster.Dir = t.TempDir()
 	for _, run := range []struct {
 		users      []string
@@ -193,19 +193,19 @@ func TestUsersOverARestart(t *testing.T) {
 	} {
 		cfg.Users.Lines = run.users
 		nodes, _ := maxIdleChunks(t, []server.Config{cfg})
-		visit(t, nodes[0]).expect(run.line, run.want)
+		dialAs(t, nodes[0]).expect(run.line, run.want)
 		nodes[0].Stop()
 	}
 }
 
 func TestACLFile(t *testing.T) {
-	cfg := aloneConfig()
+	cfg := standaloneConfig()
 	cfg.RequirePass, cfg.Users.File = "secret", aclFile(t, "user a on\nuser b hunter2\nuser a off")
 	if _, err := server.Start(cfg); err == nil || !strings.HasSuffix(err.Error(), "users.acl:2: Syntax error. WARNING: Duplicate user 'a' found on line 3.") {
 		t.Errorf("got %v", err)
 	}
 	cfg.Users.File = aclFile(t, "# a comment\nuser a on %R~* %W~* ~x (+get ~y)\r\n")
-	c := visit(t, startAlone(t, cfg))
+	c := dialAs(t, startStandalone(t, cfg))
 	c.expect("PING", "NOAUTH") // a file without the default user does not open the node
 	c.expect("AUTH secret", "OK")
 	before := c.expect("ACL LIST", "user a on %RW~* ~x resetchannels -@all (~y resetchannels -@all +get)")
@@ -217,10 +217,10 @@ func TestACLFile(t *testing.T) {
 }
 
 // TestNoKeySlipsBy: redis-server 7.0.15 allows these, as its key specs overlook a key.
-func TestNoKeySlipsBy(t *testing.T) {
-	cfg := aloneConfig()
+func TestACLChecksAllKeys(t *testing.T) {
+	cfg := standaloneConfig()
 	cfg.Users.Lines = []string{"app on nopass +@all ~[gs]*"}
-	c := visit(t, startAlone(t, cfg), "app", "x")
+	c := dialAs(t, startStandalone(t, cfg), "app", "x")
 	for _, line := range []string{
 		"GEORADIUS g 0 0 1 km STORE s STORE other",
 		"GEORADIUSBYMEMBER g m 1 km STOREDIST s STOREDIST other",
@@ -235,25 +235,25 @@ func TestNoKeySlipsBy(t *testing.T) {
 	c.expect("SLOWLOG GET 1", "ACL SETUSER (redacted) (redacted)")
 }
 
-func TestGuessingIsLimited(t *testing.T) {
-	cfg := aloneConfig()
+func TestPasswordGuessingIsLimited(t *testing.T) {
+	cfg := standaloneConfig()
 	cfg.RequirePass, cfg.Settings = "secret", map[string]string{"auth-max-failures": "3"}
-	g := startAlone(t, cfg)
+	g := startStandalone(t, cfg)
 	for range 5 {
-		visit(t, g).expect("AUTH old", "WRONGPASS")
+		dialAs(t, g).expect("AUTH old", "WRONGPASS")
 	}
-	admin := visit(t, g, "secret")
-	visit(t, g).expect("AUTH a", "WRONGPASS")
-	visit(t, g).expect("HELLO 3 AUTH default b", "WRONGPASS")
-	visit(t, g).expect("AUTH secret", "too many wrong passwords")
+	admin := dialAs(t, g, "secret")
+	dialAs(t, g).expect("AUTH a", "WRONGPASS")
+	dialAs(t, g).expect("HELLO 3 AUTH default b", "WRONGPASS")
+	dialAs(t, g).expect("AUTH secret", "too many wrong passwords")
 	admin.expect("CONFIG SET auth-max-failures 0", "OK")
-	visit(t, g, "secret")
+	dialAs(t, g, "secret")
 }
 
 // TestConsoleUsers: on the page a user sees only its own keys, also among hot keys and slow commands.
 func TestConsoleUsers(t *testing.T) {
-	g, base := paged(t, "secret")
-	admin := visit(t, g, "secret")
+	g, base := startWithConsole(t, "secret")
+	admin := dialAs(t, g, "secret")
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
 	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")
 	var in struct{ Token string }
@@ -265,7 +265,7 @@ func TestConsoleUsers(t *testing.T) {
 		return fetch(t, method, base+path, fmt.Sprintf(`{"line":%q}`, line), "Authorization", "Bearer "+in.Token)
 	}
 	for _, c := range [][2]string{{"/view"}, {"/names"}, {"/run", "SLOWLOG GET"}, {"/run", "KEYS *"}, {"/run", "SCAN 0 COUNT 100000"}} {
-		for text, end := "", time.Now().Add(long); !strings.Contains(text, "shop:"); {
+		for text, end := "", time.Now().Add(longTimeout); !strings.Contains(text, "shop:"); {
 			for i := range 200 {
 				admin.expect([]string{"SET bank:1 x", "SET shop:1 x"}[i%2], "OK")
 			}
@@ -296,8 +296,8 @@ func TestConsoleUsers(t *testing.T) {
 
 // TestConsoleHidesForeignKeys tries the commands that can name a key without having it as an argument.
 func TestConsoleHidesForeignKeys(t *testing.T) {
-	g, base := paged(t, "secret")
-	admin := visit(t, g, "secret")
+	g, base := startWithConsole(t, "secret")
+	admin := dialAs(t, g, "secret")
 	admin.expect("ACL SETUSER one on >p ~shop:* +@all", "OK")
 	admin.expect("ACL SETUSER other on >p ~bank:1 +@all", "OK")
 	admin.expect("CONFIG SET slowlog-log-slower-than 0", "OK")

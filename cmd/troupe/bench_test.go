@@ -22,7 +22,7 @@ func parsePeers(line string) ([]string, error) {
 	return cfg.Peers, err
 }
 
-func TestPeersAreNamedInEveryWay(t *testing.T) {
+func TestPeerFlagSyntax(t *testing.T) {
 	for line, want := range map[string][]string{
 		"":                                    nil,
 		"--peer":                              {"redis"},
@@ -48,7 +48,7 @@ func TestPeersAreNamedInEveryWay(t *testing.T) {
 	}
 }
 
-func TestBenchTargetIsOneOfThree(t *testing.T) {
+func TestResolveBenchTarget(t *testing.T) {
 	cfg := load.DefaultConfig()
 	if err := resolveBenchTarget(&cfg, nil, "h:1"); err != nil || !slices.Equal(cfg.Addrs, []string{"h:1"}) {
 		t.Errorf("%q %v", cfg.Addrs, err)

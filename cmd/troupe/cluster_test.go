@@ -90,7 +90,7 @@ func TestStatusTable(t *testing.T) {
 }
 
 // TestStatusOfKept: who looks at a node that is down sees that its keys come back.
-func TestStatusOfKept(t *testing.T) {
+func TestStatusShowsDataOnDisk(t *testing.T) {
 	st := threeNodes()
 	st.Nodes[2].OnDisk = true
 	var out strings.Builder
@@ -105,7 +105,7 @@ func TestStatusOfKept(t *testing.T) {
 }
 
 // TestStatusOfCopies: who looks sees where copies are, what was taken over, and what has no copy yet.
-func TestStatusOfCopies(t *testing.T) {
+func TestStatusShowsReplicas(t *testing.T) {
 	st := threeNodes()
 	st.ReplicationFactor = 2
 	st.Nodes[0].InSync, st.Nodes[1].Syncing = []topology.MemberNumber{2}, []topology.MemberNumber{1}
@@ -129,7 +129,7 @@ func TestStatusOfCopies(t *testing.T) {
 }
 
 // TestVerdict: the first line says whether all is well.
-func TestVerdict(t *testing.T) {
+func TestHealthSummary(t *testing.T) {
 	all := func(st *session.ClusterStatus) {
 		st.Moves = nil
 		st.Nodes[2].State, st.Shards[3].Up = "up", true
@@ -185,23 +185,23 @@ func TestManyShardsShareLines(t *testing.T) {
 type fakeCluster struct {
 	mu    sync.Mutex
 	st    *session.ClusterStatus
-	asked []string
+	calls []string
 	fail  error
 }
 
-func (f *fakeCluster) note(format string, args ...any) error {
+func (f *fakeCluster) record(format string, args ...any) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked = append(f.asked, fmt.Sprintf(format, args...))
+	f.calls = append(f.calls, fmt.Sprintf(format, args...))
 	return f.fail
 }
 
 // took returns what was asked since it was called last.
-func (f *fakeCluster) took() string {
+func (f *fakeCluster) takeCalls() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	defer func() { f.asked = nil }()
-	return strings.Join(f.asked, ", ")
+	defer func() { f.calls = nil }()
+	return strings.Join(f.calls, ", ")
 }
 
 func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
@@ -209,7 +209,7 @@ func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
 	defer f.mu.Unlock()
 	copied := *f.st
 	copied.Nodes = append([]session.NodeStatus(nil), f.st.Nodes...)
-	if len(f.asked) > 0 && f.asked[0] == "drain 1" {
+	if len(f.calls) > 0 && f.calls[0] == "drain 1" {
 		if f.st.Nodes[0].Shards == 0 {
 			f.st.Voters = f.st.Voters[1:]
 		}
@@ -217,12 +217,12 @@ func (f *fakeCluster) Status(context.Context) (*session.ClusterStatus, error) {
 	}
 	return &copied, nil
 }
-func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.note("rebalance") }
+func (f *fakeCluster) Rebalance(context.Context) (int, error) { return 3, f.record("rebalance") }
 func (f *fakeCluster) Drain(_ context.Context, n topology.MemberNumber) error {
-	return f.note("drain %d", n)
+	return f.record("drain %d", n)
 }
 func (f *fakeCluster) Remove(_ context.Context, n topology.MemberNumber) error {
-	return f.note("forget %d", n)
+	return f.record("forget %d", n)
 }
 func (f *fakeCluster) Recover(context.Context) error {
 	f.mu.Lock()
@@ -231,10 +231,10 @@ func (f *fakeCluster) Recover(context.Context) error {
 		f.st.Shards[i].Up = true
 	}
 	f.mu.Unlock()
-	return f.note("recover")
+	return f.record("recover")
 }
 func (f *fakeCluster) Move(_ context.Context, shard int, to topology.MemberNumber) error {
-	return f.note("move %d to %d", shard, to)
+	return f.record("move %d to %d", shard, to)
 }
 func (f *fakeCluster) Links() []session.PeerLink { return nil }
 
@@ -277,18 +277,18 @@ func TestClusterCommands(t *testing.T) {
 		{"drain 1111", "node-1: 2 shards left\nnode-1: 1 shard left\nnode-1: no shards left, hands over its vote\nNode node-1 is empty: it can be stopped now", "drain 1"},
 		{"status", "shard 2  node-2  node-1  [#####-------]  45%", ""},
 	} {
-		out, err := command(context.Background(), append(strings.Fields("cluster "+c.words), "--port", port)...)
+		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.words), "--port", port)...)
 		if c.words == "status" && errors.Is(err, exitUnavailable) {
 			err = nil // a node is down
 		}
 		if err != nil || !strings.Contains(out, c.want) {
 			t.Errorf("%s: %v\n%s\nwant %s", c.words, err, out, c.want)
 		}
-		if got := f.took(); got != c.asked {
+		if got := f.takeCalls(); got != c.asked {
 			t.Errorf("%s asked the cluster: %q", c.words, got)
 		}
 	}
-	out, err := command(context.Background(), "cluster", "status", "--json", "--port", port)
+	out, err := runCommand(context.Background(), "cluster", "status", "--json", "--port", port)
 	st := &session.ClusterStatus{}
 	if !errors.Is(err, exitUnavailable) || json.Unmarshal([]byte(out), st) != nil || st.Name != "shop" || len(st.Shards) != 4 {
 		t.Errorf("--json: %v\n%s", err, out)
@@ -320,12 +320,12 @@ func TestClusterErrors(t *testing.T) {
 		{"rebalance", alone, "this node is on its own"},
 		{"move 1", port, "move: give SHARD NODE"},
 	} {
-		out, err := command(context.Background(), append(strings.Fields("cluster "+c.words), "--port", c.port)...)
+		out, err := runCommand(context.Background(), append(strings.Fields("cluster "+c.words), "--port", c.port)...)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s\n%s", c.words, err, c.want, out)
 		}
 	}
-	if out, err := command(context.Background(), "cluster", "status", "--pass", "secret", "--port", locked); err != nil ||
+	if out, err := runCommand(context.Background(), "cluster", "status", "--pass", "secret", "--port", locked); err != nil ||
 		!strings.Contains(out, "a second, and there are copies") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -335,18 +335,18 @@ func TestClusterErrors(t *testing.T) {
 func TestRecoverCommand(t *testing.T) {
 	f := &fakeCluster{st: threeNodes()}
 	port := clusterNode(t, f)
-	if out, err := command(context.Background(), "cluster", "recover", "--port", port); err == nil || !strings.Contains(err.Error(), "nothing to recover") {
+	if out, err := runCommand(context.Background(), "cluster", "recover", "--port", port); err == nil || !strings.Contains(err.Error(), "nothing to recover") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	f.st.Quorum, f.st.Missing = false, &session.MissingStatus{Nodes: []string{"node-2", "node-3"}, Shards: 2, Keys: 187_507}
-	out, err := command(context.Background(), "cluster", "recover", "--port", port)
+	out, err := runCommand(context.Background(), "cluster", "recover", "--port", port)
 	if want := "Missing: node-2, node-3, with 2 shards and 187 507 keys that only they had."; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if asked := f.took(); asked != "" {
+	if asked := f.takeCalls(); asked != "" {
 		t.Errorf("without a yes the cluster was asked: %s", asked)
 	}
-	out, err = command(context.Background(), "cluster", "recover", "--yes", "--port", port)
+	out, err = runCommand(context.Background(), "cluster", "recover", "--yes", "--port", port)
 	if want := "The cluster goes on: 1 node, 4 shards, all served."; err != nil || !strings.Contains(out, want) {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -357,9 +357,9 @@ func TestClusterWatch(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
 	var out buffer
 	ended := make(chan error, 1)
-	go func() { ended <- commandTo(ctx, &out, "cluster", "status", "--watch", "--port", port) }()
+	go func() { ended <- runCommandTo(ctx, &out, "cluster", "status", "--watch", "--port", port) }()
 	out.await(t, "1 of 4 shards")
-	for end := time.Now().Add(patience); strings.Count(out.String(), "1 of 4 shards") < 2; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); strings.Count(out.String(), "1 of 4 shards") < 2; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("it is shown once only")
 		}
@@ -371,16 +371,16 @@ func TestClusterWatch(t *testing.T) {
 }
 
 // TestDrainThatFails: a node that goes down while it hands over is no success.
-func TestDrainThatFails(t *testing.T) {
+func TestDrainFailsIfNodeGoesDown(t *testing.T) {
 	f := &fakeCluster{st: threeNodes()}
 	f.st.Nodes[1].State = "down" // as the catalog has it a moment later than the directory of the node that is asked
-	out, err := command(context.Background(), "cluster", "drain", "node-2", "--port", clusterNode(t, f))
+	out, err := runCommand(context.Background(), "cluster", "drain", "node-2", "--port", clusterNode(t, f))
 	if err == nil || !strings.Contains(err.Error(), "node node-2 went down with 1 shards still on it") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
 
-func TestFigures(t *testing.T) {
+func TestNumberFormatting(t *testing.T) {
 	for n, want := range map[int64]string{-1: "-", 0: "0", 999: "999", 1000: "1 000", 1234567: "1 234 567"} {
 		if got := formatCount(n); got != want {
 			t.Errorf("count(%d) = %s", n, got)

@@ -21,7 +21,7 @@ import (
 )
 
 // portsInARow finds a port that is free, with the ones after it.
-func portsInARow(t *testing.T, count int) int {
+func consecutivePorts(t *testing.T, count int) int {
 	t.Helper()
 	for range 100 {
 		ports, err := freeport.Find(1)
@@ -38,13 +38,13 @@ func portsInARow(t *testing.T, count int) int {
 
 func TestDev(t *testing.T) {
 	t.Setenv(asProgram, "1")
-	port := portsInARow(t, 2)
+	port := consecutivePorts(t, 2)
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var out buffer
 	ended := make(chan error, 1)
 	go func() {
-		ended <- commandTo(ctx, &out, "dev", "--nodes", "2", "--port", strconv.Itoa(port), "--shards", "3")
+		ended <- runCommandTo(ctx, &out, "dev", "--nodes", "2", "--port", strconv.Itoa(port), "--shards", "3")
 	}()
 	out.await(t, "node-1 | Troupe listens on 127.0.0.1:"+strconv.Itoa(port)+" with 3 shards.")
 	out.await(t, "node-2 | Troupe listens on 127.0.0.1:"+strconv.Itoa(port+1)+" with 3 shards.")
@@ -60,7 +60,7 @@ func TestDev(t *testing.T) {
 		t.Errorf("at that port: %q %v", text, err)
 	}
 	for i := range 2 {
-		text, err := command(ctx, "cluster", "status", "--port", strconv.Itoa(port+i))
+		text, err := runCommand(ctx, "cluster", "status", "--port", strconv.Itoa(port+i))
 		if err != nil || !strings.Contains(text, "127.0.0.1:"+strconv.Itoa(port+i)) {
 			t.Errorf("node %d: %v\n%s", i+1, err, text)
 		}
@@ -91,14 +91,14 @@ func TestDev(t *testing.T) {
 	if strings.Contains(out.String(), "node-1 | Hand") {
 		t.Errorf("there was nobody to hand anything to:\n%s", out.String())
 	}
-	if _, err := command(context.Background(), "cluster", "status", "--port", strconv.Itoa(port)); err == nil {
+	if _, err := runCommand(context.Background(), "cluster", "status", "--port", strconv.Itoa(port)); err == nil {
 		t.Error("a node is left")
 	}
 }
 
 // TestNodesEndWithDev, also if that is killed and can tell them nothing.
-func TestNodesEndWithDev(t *testing.T) {
-	port := strconv.Itoa(portsInARow(t, 1))
+func TestNodesExitWithDev(t *testing.T) {
+	port := strconv.Itoa(consecutivePorts(t, 1))
 	var out buffer
 	dev := exec.Command(os.Args[0], "dev", "--nodes", "1", "--port", port, "--dir", t.TempDir())
 	dev.Env = append(os.Environ(), asProgram+"=1")
@@ -107,12 +107,12 @@ func TestNodesEndWithDev(t *testing.T) {
 		t.Fatal(err)
 	}
 	out.await(t, "Nodes that run: 1.")
-	c, err := client.Dial("127.0.0.1:"+port, patience)
+	c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	info, err := c.Do(patience, "INFO", "server")
+	info, err := c.Do(testTimeout, "INFO", "server")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,12 +120,12 @@ func TestNodesEndWithDev(t *testing.T) {
 	if err := dev.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	if v, err := c.Do(patience, "BLPOP", "nothing", "0"); !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+	if v, err := c.Do(testTimeout, "BLPOP", "nothing", "0"); !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the node goes on: %v %v", v, err)
 	}
 	_ = dev.Wait()
 	// The node writes to its folder until it has ended. It is nobody's child, so it may stay a zombie.
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
 		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", pid)); err != nil || strings.Contains(string(stat), ") Z ") {
 			return
 		} else if time.Now().After(end) {
@@ -134,10 +134,10 @@ func TestNodesEndWithDev(t *testing.T) {
 	}
 }
 
-func TestDevEndsWithItsNodes(t *testing.T) {
+func TestDevExitsIfNodeFailsToStart(t *testing.T) {
 	t.Setenv(asProgram, "1")
-	port := portsInARow(t, 1)
-	out, err := command(context.Background(), "dev", "--nodes", "1", "--port", strconv.Itoa(port), "--shards", "9999")
+	port := consecutivePorts(t, 1)
+	out, err := runCommand(context.Background(), "dev", "--nodes", "1", "--port", strconv.Itoa(port), "--shards", "9999")
 	if err == nil || !strings.Contains(err.Error(), "node-1 has ended: exit status 1") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -146,7 +146,7 @@ func TestDevEndsWithItsNodes(t *testing.T) {
 	}
 }
 
-func TestDevRefuses(t *testing.T) {
+func TestDevRejectsInvalidFlags(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -160,15 +160,15 @@ func TestDevRefuses(t *testing.T) {
 		{"dev --port " + taken, "port " + taken + " is taken: give the first of 3 free ones in a row with --port"},
 		{"dev --nodes x", "--nodes x: give a whole number"},
 	} {
-		if _, err := command(context.Background(), strings.Fields(c.words)...); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := runCommand(context.Background(), strings.Fields(c.words)...); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.words, err, c.want)
 		}
 	}
 }
 
 // TestDevTellsNodes: what a node is told by `troupe dev`, as far as it can be told.
-func TestDevTellsNodes(t *testing.T) {
-	port := portsInARow(t, 2)
+func TestDevPassesFlagsToNodes(t *testing.T) {
+	port := consecutivePorts(t, 2)
 	cmd, node := devCommand(), nodeCommand()
 	if err := node.Flags().Parse([]string{"--shards", "8", "--requirepass", "a b"}); err != nil {
 		t.Fatal(err)

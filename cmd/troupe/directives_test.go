@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-func TestRemoteLocationsAreRefused(t *testing.T) {
+func TestRemoteLocationsAreRejected(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
 		"backup s3://bucket/prefix", "backup admin@host:/backups", "backup -", "restore gs://bucket",
 		"cert --out s3://bucket", "repair --dir s3://bucket", "node --dir s3://bucket",
 	} {
-		if _, err := command(t.Context(), strings.Fields(line)...); err == nil || !strings.Contains(err.Error(), "not a local path") {
+		if _, err := runCommand(t.Context(), strings.Fields(line)...); err == nil || !strings.Contains(err.Error(), "not a local path") {
 			t.Errorf("troupe %s: %v", line, err)
 		}
 	}
@@ -22,19 +22,19 @@ func TestRemoteLocationsAreRefused(t *testing.T) {
 }
 
 func TestIneffectiveOptionsAreReported(t *testing.T) {
-	port := portsInARow(t, 1)
+	port := consecutivePorts(t, 1)
 	out, _ := background(t, "--isolated --console-port 0 --port %d --zone a --unixsocketperm 700 --tls-auth-clients no --lookahead 4", port)
 	out.await(t, "Connect:")
 	for _, name := range []string{"zone", "unixsocketperm", "tls-auth-clients", "lookahead"} {
 		out.await(t, "--"+name+" has no effect")
 	}
-	answers(t, nodeClient{host: "127.0.0.1", port: port}, "CONFIG SET list-compress-depth 2", "OK")
+	expectReply(t, nodeClient{host: "127.0.0.1", port: port}, "CONFIG SET list-compress-depth 2", "OK")
 	out.await(t, "list-compress-depth")
 }
 
 // TestBootstrapOptions checks the options that only the first node of a cluster can put into force.
 func TestBootstrapOptions(t *testing.T) {
-	ports := somePorts(t, 4)
+	ports := findPorts(t, 4)
 	const node = "--cluster bootstrap-options --console-port 0 --port %d --gossip-port %d --join 127.0.0.1:%d "
 	first, _ := background(t, node+"--bootstrap-expect 1 --rebalance-min-ops 7", ports[0], ports[2], ports[2])
 	first.await(t, "Connect:")
@@ -53,7 +53,7 @@ func TestForeignValuesAreReplacedAndReported(t *testing.T) {
 	if err := os.WriteFile("server.conf", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, _ := background(t, "server.conf --isolated --console-port 0 --port %d", portsInARow(t, 1))
+	out, _ := background(t, "server.conf --isolated --console-port 0 --port %d", consecutivePorts(t, 1))
 	for _, want := range []string{`using "allkeys-lru"`, `using "KEg"`, `using "default nosave"`, "Connect:"} {
 		out.await(t, want)
 	}

@@ -15,7 +15,7 @@ import (
 
 // TestMisuse: who mistypes something hears what was meant, how the command is used, and
 // where help is.
-func TestMisuse(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	for _, c := range []struct{ words, want string }{
 		{"--prot 6400", "unknown flag --prot: did you mean --port?"},
 		{"--maxmemory-samples 0", "--maxmemory-samples 0: argument must be between 1 and"},
@@ -33,7 +33,7 @@ func TestMisuse(t *testing.T) {
 		{"--isolated=perhaps", "--isolated perhaps: give true or false"},
 		{"bench --duration 5", "--duration 5: give a time such as"},
 	} {
-		_, err := command(t.Context(), strings.Fields(c.words)...)
+		_, err := runCommand(t.Context(), strings.Fields(c.words)...)
 		if err == nil {
 			t.Errorf("troupe %s: no error", c.words)
 			continue
@@ -46,7 +46,7 @@ func TestMisuse(t *testing.T) {
 
 // TestVariables: a node reads its flags from the environment, and is not disturbed by
 // what Kubernetes puts there for a Service named troupe, or one of its ports.
-func TestVariables(t *testing.T) {
+func TestEnvironmentVariables(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{"TROUPE_PORT", "tcp://10.96.3.4:6379", ""},
 		{"TROUPE_GOSSIP_PORT", "udp://10.96.3.4:7946", ""},
@@ -67,7 +67,7 @@ func TestVariables(t *testing.T) {
 			if want == "" { // all is well, but for the flag that ends it
 				args, want = append(args, "--shards", "0"), "--shards 0: give a number from 1 to 1024"
 			}
-			if _, err := command(t.Context(), args...); err == nil || !strings.Contains(err.Error(), want) {
+			if _, err := runCommand(t.Context(), args...); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%v, want %q", err, want)
 			}
 		})
@@ -79,10 +79,10 @@ func TestLogLevel(t *testing.T) {
 	var out buffer
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	port := strconv.Itoa(portsInARow(t, 1))
-	go func() { ended <- commandTo(ctx, &out, "--isolated", "--log-level", "warn", "--port", port) }()
+	port := strconv.Itoa(consecutivePorts(t, 1))
+	go func() { ended <- runCommandTo(ctx, &out, "--isolated", "--log-level", "warn", "--port", port) }()
 	out.await(t, "Connect:")
-	c, err := client.Dial("127.0.0.1:"+port, patience)
+	c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,11 +93,11 @@ func TestLogLevel(t *testing.T) {
 		logged bool
 	}{{"", "warning", false}, {"debug", "debug", true}, {"notice", "notice", false}} {
 		if step.set != "" {
-			if v, err := c.Do(patience, "CONFIG", "SET", "loglevel", step.set); err != nil || string(v.Text) != "OK" {
+			if v, err := c.Do(testTimeout, "CONFIG", "SET", "loglevel", step.set); err != nil || string(v.Text) != "OK" {
 				t.Fatalf("%s %v", v.Text, err)
 			}
 		}
-		if v, err := c.Do(patience, "CONFIG", "GET", "loglevel"); err != nil || string(v.Elems[1].Text) != step.shown {
+		if v, err := c.Do(testTimeout, "CONFIG", "GET", "loglevel"); err != nil || string(v.Elems[1].Text) != step.shown {
 			t.Errorf("loglevel is %v %v, want %s", v, err, step.shown)
 		}
 		if logged := slog.Default().Enabled(ctx, slog.LevelDebug); logged != step.logged {
@@ -108,14 +108,14 @@ func TestLogLevel(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if _, err := command(t.Context(), "--log-level", "loud"); err == nil || !strings.Contains(err.Error(), "--log-level loud: give debug, info or warn") {
+	if _, err := runCommand(t.Context(), "--log-level", "loud"); err == nil || !strings.Contains(err.Error(), "--log-level loud: give debug, info or warn") {
 		t.Error(err)
 	}
 }
 
 func TestVersion(t *testing.T) {
 	for _, args := range []string{"version", "--version", "-v"} {
-		if out, err := command(t.Context(), args); err != nil || out != version.Line()+"\n" {
+		if out, err := runCommand(t.Context(), args); err != nil || out != version.Line()+"\n" {
 			t.Errorf("troupe %s: %v %q", args, err, out)
 		}
 	}
@@ -130,7 +130,7 @@ func TestHelp(t *testing.T) {
 			all(sub)
 		}
 		args := append(strings.Fields(c.CommandPath())[1:], "--help")
-		out, err := command(t.Context(), args...)
+		out, err := runCommand(t.Context(), args...)
 		if err != nil || strings.Count(out, "\n") < 3 {
 			t.Errorf("%s: %v\n%s", c.CommandPath(), err, out)
 		}
@@ -145,14 +145,14 @@ func TestHelp(t *testing.T) {
 		}
 	}
 	all(rootCommand())
-	same, _ := command(t.Context(), "bench", "--help")
-	if out, err := command(t.Context(), "help", "bench"); err != nil || out != same {
+	same, _ := runCommand(t.Context(), "bench", "--help")
+	if out, err := runCommand(t.Context(), "help", "bench"); err != nil || out != same {
 		t.Errorf("troupe help bench: %v\n%s", err, out)
 	}
-	if _, err := command(t.Context(), "help", "staus"); err == nil || !strings.Contains(err.Error(), "did you mean `troupe cluster status`?") {
+	if _, err := runCommand(t.Context(), "help", "staus"); err == nil || !strings.Contains(err.Error(), "did you mean `troupe cluster status`?") {
 		t.Errorf("troupe help staus: %v", err)
 	}
-	out, _ := command(t.Context(), "node", "--help")
+	out, _ := runCommand(t.Context(), "node", "--help")
 	for _, text := range append(sections[:len(sections)-1], "--bootstrap-expect n", "TROUPE_GOSSIP_PORT", "node [FILE] [flags]") {
 		if !strings.Contains(out, text) {
 			t.Errorf("%q is not in the help:\n%s", text, out)

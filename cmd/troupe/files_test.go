@@ -18,7 +18,7 @@ import (
 
 // TestFewFiles: where a process may have few files open, a node raises the limit if it has
 // the right to, or else has fewer clients and says so. A client that comes is answered.
-func TestFewFiles(t *testing.T) {
+func TestLowOpenFileLimit(t *testing.T) {
 	ports, err := freeport.Find(1)
 	if err != nil {
 		t.Fatal(err)
@@ -38,13 +38,13 @@ func TestFewFiles(t *testing.T) {
 	out.await(t, "Connect:")
 	most := 0
 	for i := range clients {
-		c, err := client.Dial("127.0.0.1:"+port, patience)
+		c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
 		if i == 0 {
-			v, err := c.Do(patience, "CONFIG", "GET", "maxclients")
+			v, err := c.Do(testTimeout, "CONFIG", "GET", "maxclients")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -52,7 +52,7 @@ func TestFewFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		v, err := c.Do(patience, "PING")
+		v, err := c.Do(testTimeout, "PING")
 		if served := string(v.Text) == "PONG"; err != nil || served != (i < most) || !served && string(v.Text) != "ERR max number of clients reached" {
 			t.Fatalf("client %d of %d: %q %v\n%s", i+1, most, v.Text, err, out.String())
 		}
@@ -64,7 +64,7 @@ func TestFewFiles(t *testing.T) {
 
 // TestConsoleFloodLeavesFiles opens more silent connections to the console than the process may have files. The node must
 // still answer health checks, accept clients and write a snapshot.
-func TestConsoleFloodLeavesFiles(t *testing.T) {
+func TestConsoleFloodDoesNotExhaustFiles(t *testing.T) {
 	ports, err := freeport.Find(2)
 	if err != nil {
 		t.Fatal(err)
@@ -92,18 +92,18 @@ func TestConsoleFloodLeavesFiles(t *testing.T) {
 		_, _ = io.WriteString(c, "POST /login HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 100\r\n\r\n{") // it may be evicted already
 	}
 	for _, path := range []string{"/health", "/ready", "/metrics"} {
-		r, err := (&http.Client{Timeout: patience}).Get("http://127.0.0.1:" + console + path)
+		r, err := (&http.Client{Timeout: testTimeout}).Get("http://127.0.0.1:" + console + path)
 		if err != nil || r.StatusCode != http.StatusOK {
 			t.Fatalf("%s: %v, %v\n%s", path, r, err, out.String())
 		}
 		r.Body.Close()
 	}
-	c, err := client.Dial("127.0.0.1:"+port, patience)
+	c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if v, err := c.Do(patience, "SAVE"); err != nil || string(v.Text) != "OK" {
+	if v, err := c.Do(testTimeout, "SAVE"); err != nil || string(v.Text) != "OK" {
 		t.Errorf("SAVE: %q, %v\n%s", v.Text, err, out.String())
 	}
 }

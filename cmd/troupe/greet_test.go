@@ -8,13 +8,13 @@ import (
 
 // TestGreeting: a node says where it listens in the words that it was given, and how each
 // kind of client finds it.
-func TestGreeting(t *testing.T) {
-	ports := []string{strconv.Itoa(portsInARow(t, 1)), strconv.Itoa(portsInARow(t, 1))}
+func TestBanner(t *testing.T) {
+	ports := []string{strconv.Itoa(consecutivePorts(t, 1)), strconv.Itoa(consecutivePorts(t, 1))}
 	ctx, stop := context.WithCancel(t.Context())
 	var out buffer
 	ended := make(chan error, 1)
 	go func() {
-		ended <- commandTo(ctx, &out, "--isolated", "--bind", "0.0.0.0", "--port", ports[0], "--cluster-mode-port", ports[1])
+		ended <- runCommandTo(ctx, &out, "--isolated", "--bind", "0.0.0.0", "--port", ports[0], "--cluster-mode-port", ports[1])
 	}()
 	out.await(t, "Troupe listens on 0.0.0.0:"+ports[0]+" with 16 shards.\n")
 	out.await(t, "redis-cli -h 127.0.0.1 -p "+ports[0]+"\n")

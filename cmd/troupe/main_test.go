@@ -12,7 +12,7 @@ import (
 )
 
 // patience is how long a test waits for what must come.
-const patience = 60 * time.Second
+const testTimeout = 60 * time.Second
 
 // asProgram makes the test binary be troupe, for the children of `troupe dev`.
 const asProgram = "TROUPE_TEST_AS_PROGRAM"
@@ -70,7 +70,7 @@ func (b *buffer) String() string {
 // await waits until the output holds the text.
 func (b *buffer) await(t *testing.T, text string) {
 	t.Helper()
-	for end := time.Now().Add(patience); !strings.Contains(b.String(), text); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !strings.Contains(b.String(), text); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%q does not come:\n%s", text, b.String())
 		}
@@ -78,13 +78,13 @@ func (b *buffer) await(t *testing.T, text string) {
 }
 
 // command runs a command line in this process.
-func command(ctx context.Context, args ...string) (string, error) {
+func runCommand(ctx context.Context, args ...string) (string, error) {
 	var out buffer
-	err := commandTo(ctx, &out, args...)
+	err := runCommandTo(ctx, &out, args...)
 	return out.String(), err
 }
 
-func commandTo(ctx context.Context, out *buffer, args ...string) error {
+func runCommandTo(ctx context.Context, out *buffer, args ...string) error {
 	cmd := rootCommand()
 	cmd.SetArgs(args)
 	cmd.SetOut(out)

@@ -13,7 +13,7 @@ import (
 
 // TestStartupTells: nothing at first, then what is waited for, and every so often that
 // it still is.
-func TestStartupTells(t *testing.T) {
+func TestStartupProgress(t *testing.T) {
 	var out buffer
 	at := time.Unix(1000, 0)
 	say := startupReporter(&out, func() time.Time { return at })
@@ -45,35 +45,35 @@ func TestStartupTells(t *testing.T) {
 // TestNodeFlags: what does not go together is said before anything is started.
 func TestNodeFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"--bootstrap-expect 3":                              "give --join, too",
-		"--isolated --join 10.0.0.1":                        "leave out --join",
-		"--gossip-port 70000":                               "--gossip-port 70000: a port is a number",
-		"--bind 0.0.0.0 --join 10.0.0.1":                    "give --advertise",
-		"--bind 203.0.113.1":                                "--bind 203.0.113.1: this machine has no such address",
-		"--bind nosuchhost.invalid":                         "--bind nosuchhost.invalid: no address is known by this name",
-		"--bind 127.0.0.1,192.0.2.1":                        "--bind 192.0.2.1: this machine has no such address",
-		"--advertise 192.0.2.1":                             "need --tls-cert",
-		"--cluster-secret short":                            "--cluster-secret: a cluster secret must have 16 to",
-		"--cluster-secret-file nowhere":                     "nowhere: no such file",
-		"--tls-cert nowhere":                                "--tls-cert nowhere: no such file",
-		"--tls-cert member_test.go":                         "--tls-key is missing",
-		"--name my,node":                                    "--name my,node: give 1 to 64 letters",
-		"--zone a/b":                                        "--zone a/b: give 1 to 64 letters",
-		"--dir member_test.go":                              "--dir member_test.go: ",
-		"--advertise nosuchhost.invalid --insecure":         "--advertise nosuchhost.invalid: no address is known",
-		"--isolated --port " + taken(t):                     "this port is taken: give another one, or leave --port out",
-		"--shards 0":                                        "--shards 0: give a number from 1 to",
-		"--port 0 --insecure --advertise 192.0.2.1":         "192.0.2.1 is no address of this machine",
-		"--port 0 --join 127.0.0.1 --peer-port " + taken(t): "give another one with --peer-port",
+		"--bootstrap-expect 3":                                 "give --join, too",
+		"--isolated --join 10.0.0.1":                           "leave out --join",
+		"--gossip-port 70000":                                  "--gossip-port 70000: a port is a number",
+		"--bind 0.0.0.0 --join 10.0.0.1":                       "give --advertise",
+		"--bind 203.0.113.1":                                   "--bind 203.0.113.1: this machine has no such address",
+		"--bind nosuchhost.invalid":                            "--bind nosuchhost.invalid: no address is known by this name",
+		"--bind 127.0.0.1,192.0.2.1":                           "--bind 192.0.2.1: this machine has no such address",
+		"--advertise 192.0.2.1":                                "need --tls-cert",
+		"--cluster-secret short":                               "--cluster-secret: a cluster secret must have 16 to",
+		"--cluster-secret-file nowhere":                        "nowhere: no such file",
+		"--tls-cert nowhere":                                   "--tls-cert nowhere: no such file",
+		"--tls-cert member_test.go":                            "--tls-key is missing",
+		"--name my,node":                                       "--name my,node: give 1 to 64 letters",
+		"--zone a/b":                                           "--zone a/b: give 1 to 64 letters",
+		"--dir member_test.go":                                 "--dir member_test.go: ",
+		"--advertise nosuchhost.invalid --insecure":            "--advertise nosuchhost.invalid: no address is known",
+		"--isolated --port " + usedPort(t):                     "this port is taken: give another one, or leave --port out",
+		"--shards 0":                                           "--shards 0: give a number from 1 to",
+		"--port 0 --insecure --advertise 192.0.2.1":            "192.0.2.1 is no address of this machine",
+		"--port 0 --join 127.0.0.1 --peer-port " + usedPort(t): "give another one with --peer-port",
 	} {
-		if out, err := command(t.Context(), strings.Fields("node "+args)...); err == nil || !strings.Contains(err.Error(), want) {
+		if out, err := runCommand(t.Context(), strings.Fields("node "+args)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q\n%s", args, err, want, out)
 		}
 	}
 }
 
 // taken returns a port that somebody listens on.
-func taken(t *testing.T) string {
+func usedPort(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func TestJoinCanBeStopped(t *testing.T) {
 	ended := make(chan error, 1)
 	cfg := server.DefaultConfig()
 	go func() {
-		ended <- commandTo(ctx, &out, "node", "--port", "0", "--join", fmt.Sprint(cfg.Bind, ":", taken(t)), "--cluster", t.Name())
+		ended <- runCommandTo(ctx, &out, "node", "--port", "0", "--join", fmt.Sprint(cfg.Bind, ":", usedPort(t)), "--cluster", t.Name())
 	}()
 	out.await(t, "Starting: ")
 	cancel()
@@ -127,7 +127,7 @@ func TestJoinCanBeStopped(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("it does not end")
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // TestReadmeTellsWhatWorks: the commands in README's table of what works are there.
-func TestReadmeTellsWhatWorks(t *testing.T) {
+func TestReadmeCommandsExist(t *testing.T) {
 	text, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)

@@ -11,22 +11,22 @@ import (
 )
 
 // TestKeysAreThereAgain: a person who starts a node, ends it and starts it again has the keys.
-func TestKeysAreThereAgain(t *testing.T) {
+func TestKeysSurviveRestart(t *testing.T) {
 	t.Chdir(t.TempDir())
-	port := strconv.Itoa(portsInARow(t, 1))
+	port := strconv.Itoa(consecutivePorts(t, 1))
 	run := func(args ...string) (said string) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		var out buffer
 		ended := make(chan error, 1)
-		go func() { ended <- commandTo(ctx, &out, append(args, "--isolated", "--port", port)...) }()
+		go func() { ended <- runCommandTo(ctx, &out, append(args, "--isolated", "--port", port)...) }()
 		out.await(t, "Stop: ")
-		c, err := client.Dial("127.0.0.1:"+port, patience)
+		c, err := client.Dial("127.0.0.1:"+port, testTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if _, err := c.Do(patience, "INCR", "starts"); err != nil {
+		if _, err := c.Do(testTimeout, "INCR", "starts"); err != nil {
 			t.Fatal(err)
 		}
 		stop()

@@ -32,7 +32,7 @@ func startProcess(t *testing.T, home string, format string, args ...any) (*exec.
 // once it has the file that the error names. Meanwhile the process list does not show the password.
 func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 	t.Parallel()
-	ports, owner, other := somePorts(t, 2), t.TempDir(), t.TempDir()
+	ports, owner, other := findPorts(t, 2), t.TempDir(), t.TempDir()
 	node := fmt.Sprintf("--cluster users-%d --console-port 0 --cluster-mode-port 0 --actor-port 0 --peer-port 0 ", ports[0])
 	member, out := startProcess(t, owner, node+"--port %d --gossip-port %d --requirepass hunter2", ports[0], ports[1])
 	out.await(t, "the first node")
@@ -41,7 +41,7 @@ func TestNodeOfAnotherUserDoesNotJoin(t *testing.T) {
 			t.Errorf("ps shows %q", cmdline)
 		}
 	}
-	answers(t, nodeClient{host: "127.0.0.1", port: ports[0], pass: "hunter2"}, "PING", "PONG")
+	expectReply(t, nodeClient{host: "127.0.0.1", port: ports[0], pass: "hunter2"}, "PING", "PONG")
 
 	otherFile := filepath.Join(other, ".troupe", "cluster.secret")
 	_, out = startProcess(t, other, node+"--port 0 --join 127.0.0.1:%d", ports[1])
@@ -89,7 +89,7 @@ func TestSecretSpan(t *testing.T) {
 func clientPortWithFreeDefaults(t *testing.T) int {
 search:
 	for {
-		port := somePorts(t, 1)[0]
+		port := findPorts(t, 1)[0]
 		for _, flag := range portFlags {
 			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", server.DerivedPort(flag, port)))
 			if err != nil {
@@ -106,7 +106,7 @@ func TestPortsAreDerivedFromTheClientPort(t *testing.T) {
 	port, home := clientPortWithFreeDefaults(t), t.TempDir()
 	_, out := startProcess(t, home, "--cluster ports-%d --port %[1]d --join 127.0.0.1:%d --bootstrap-expect 1", port, port+1567)
 	out.await(t, fmt.Sprintf("http://127.0.0.1:%d", port+2742))
-	answers(t, nodeClient{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
+	expectReply(t, nodeClient{host: "127.0.0.1", port: port}, "TROUPE STATUS", fmt.Sprintf(
 		`"cluster_mode_port":%d,"console_port":%d,"gossip_port":%d,"actor_port":%d,"peer_port":%d`,
 		port+1200, port+2742, port+1567, port+2230, port+2350))
 

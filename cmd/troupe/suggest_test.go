@@ -39,7 +39,7 @@ func paste(t *testing.T, line string) (string, error) {
 		out, err := shell.CombinedOutput()
 		return string(out), err
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	var out buffer
 	if regexp.MustCompile(`--watch|--every| top`).MatchString(line) {
@@ -75,7 +75,7 @@ func shellWords(line string) (args []string) {
 func pasteFrom(t *testing.T, line, prefix, want string) {
 	t.Helper()
 	pattern := regexp.MustCompile("`(" + prefix + "[^`]*)`")
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); ; time.Sleep(100 * time.Millisecond) {
 		out, err := paste(t, line)
 		if match := pattern.FindStringSubmatch(fmt.Sprint(out, err)); match != nil {
 			if out, err = paste(t, match[1]); err != nil || !strings.Contains(out, want) {
@@ -98,10 +98,10 @@ func TestSuggestedCommands(t *testing.T) {
 			t.Skip(program + " is not installed")
 		}
 	}
-	commands, cures := suggestionsInSource(t)
+	commands, actions := suggestionsInSource(t)
 	t.Chdir(t.TempDir())
-	says(t, "--tls-dir troupe-tls/client", "cert")
-	ports := somePorts(t, 9)
+	expectOutput(t, "--tls-dir troupe-tls/client", "cert")
+	ports := findPorts(t, 9)
 	var outs [3]*buffer
 	var stops [3]func()
 	for i := range outs {
@@ -112,9 +112,9 @@ func TestSuggestedCommands(t *testing.T) {
 	for _, out := range outs {
 		out.await(t, "Stop:")
 	}
-	greeting := strings.ReplaceAll(outs[0].String(), terminal.Program(), "troupe")
-	connect := regexp.MustCompile(`redis-cli .*`).FindString(greeting)
-	status := regexp.MustCompile(`troupe cluster status .*`).FindString(greeting)
+	banner := strings.ReplaceAll(outs[0].String(), terminal.Program(), "troupe")
+	connect := regexp.MustCompile(`redis-cli .*`).FindString(banner)
+	status := regexp.MustCompile(`troupe cluster status .*`).FindString(banner)
 	if out, err := paste(t, connect+" PING"); !strings.Contains(out, "PONG") {
 		t.Fatalf("%s: %s%v", connect, out, err)
 	}
@@ -141,8 +141,8 @@ func TestSuggestedCommands(t *testing.T) {
 		"--host HOST --port PORT", strings.TrimPrefix(target.Troupe(""), "troupe  "), "shrink N", "shrink 2",
 		"HOST:PORT", fmt.Sprint("127.0.0.1:", ports[6]), "old:6379", fmt.Sprint("127.0.0.1:", ports[6]),
 		"/var/lib/redis/", "", "/backups", "backups", "DIR", "backups", "FILE", "dump.rdb", "%s", "dump.rdb", "%d", "1")
-	for _, cure := range cures {
-		runSuggestion(t, target.Shell(fill.Replace(cure)))
+	for _, action := range actions {
+		runSuggestion(t, target.Shell(fill.Replace(action)))
 	}
 	for _, line := range commands {
 		line = fill.Replace(line)
@@ -163,7 +163,7 @@ func TestSuggestedCommands(t *testing.T) {
 
 func awaitOutput(t *testing.T, line, want string) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); ; time.Sleep(100 * time.Millisecond) {
 		out, err := paste(t, line)
 		if strings.Contains(out, want) {
 			return
@@ -210,9 +210,9 @@ func parseSuggestion(t *testing.T, line string) (connects bool) {
 
 // suggestionsInSource returns the troupe commands in all string literals and help examples, and the Redis commands
 // that health findings offer as cures.
-func suggestionsInSource(t *testing.T) (commands, cures []string) {
+func suggestionsInSource(t *testing.T) (commands, actions []string) {
 	found := map[string]bool{}
-	quoted, cure := regexp.MustCompile("`(troupe [^`]+)`"), regexp.MustCompile(`^[A-Z]{4,}( |$)`)
+	quoted, actionPattern := regexp.MustCompile("`(troupe [^`]+)`"), regexp.MustCompile(`^[A-Z]{4,}( |$)`)
 	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
@@ -229,8 +229,8 @@ func suggestionsInSource(t *testing.T) (commands, cures []string) {
 				for _, match := range quoted.FindAllStringSubmatch(value, -1) {
 					found[match[1]] = true
 				}
-				if inHealth && cure.MatchString(value) {
-					cures = append(cures, value+cureArguments[value])
+				if inHealth && actionPattern.MatchString(value) {
+					actions = append(actions, value+actionArguments[value])
 				}
 			}
 			return true
@@ -247,11 +247,11 @@ func suggestionsInSource(t *testing.T) (commands, cures []string) {
 		}
 	}
 	addExamples(rootCommand())
-	if err != nil || len(found) < 30 || len(cures) < 8 {
-		t.Fatalf("found only %d commands and %d cures: %v", len(found), len(cures), err)
+	if err != nil || len(found) < 30 || len(actions) < 8 {
+		t.Fatalf("found only %d commands and %d cures: %v", len(found), len(actions), err)
 	}
-	return slices.Sorted(maps.Keys(found)), cures
+	return slices.Sorted(maps.Keys(found)), actions
 }
 
 // cureArguments are the arguments that findings append to their cures at run time.
-var cureArguments = map[string]string{"TROUPE REMOVE ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1"}
+var actionArguments = map[string]string{"TROUPE REMOVE ": "NODE", "CONFIG SET maxclients ": "500", "TROUPE ACKNOWLEDGE-LOSS ": "1"}

@@ -10,7 +10,7 @@ import (
 )
 
 // TestLines: a terminal gets lines that end between words; a file gets them as they are.
-func TestLines(t *testing.T) {
+func TestWrapForTerminal(t *testing.T) {
 	const columns = 40
 	text := formatError(errors.New("--port 6379: this port is taken: give another one, or leave --port out for the next that is free"))
 	tty, written := terminaltest.Open(t, columns)

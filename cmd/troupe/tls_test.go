@@ -20,7 +20,7 @@ import (
 	"github.com/troupedb/troupe/bench/freeport"
 )
 
-func somePorts(t *testing.T, n int) []int {
+func findPorts(t *testing.T, n int) []int {
 	ports, err := freeport.Find(n)
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func background(t *testing.T, format string, args ...any) (out *buffer, stop fun
 	out = &buffer{}
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := commandTo(ctx, out, strings.Fields("node --save= "+fmt.Sprintf(format, args...))...); err != nil {
+		if err := runCommandTo(ctx, out, strings.Fields("node --save= "+fmt.Sprintf(format, args...))...); err != nil {
 			t.Error(err)
 		}
 	})
@@ -50,16 +50,16 @@ func background(t *testing.T, format string, args ...any) (out *buffer, stop fun
 }
 
 // says runs a command line, and looks for want in its output or its error.
-func says(t *testing.T, want, format string, args ...any) {
+func expectOutput(t *testing.T, want, format string, args ...any) {
 	t.Helper()
 	line := fmt.Sprintf(format, args...)
-	if out, err := command(t.Context(), strings.Fields(line)...); !strings.Contains(fmt.Sprint(out, err), want) {
+	if out, err := runCommand(t.Context(), strings.Fields(line)...); !strings.Contains(fmt.Sprint(out, err), want) {
 		t.Errorf("%s: got %s%v, want %q", line, out, err, want)
 	}
 }
 
 // answers sends a command on a new connection, and looks for want in the reply or the error.
-func answers(t *testing.T, r nodeClient, line, want string) {
+func expectReply(t *testing.T, r nodeClient, line, want string) {
 	t.Helper()
 	defer r.close()
 	if got, err := r.call(strings.Fields(line)...); !strings.Contains(fmt.Sprint(got, err), want) {
@@ -70,8 +70,8 @@ func answers(t *testing.T, r nodeClient, line, want string) {
 // TestEncryptedCluster goes the way that `troupe cert` shows.
 func TestEncryptedCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
-	says(t, "--tls-dir troupe-tls/127.0.0.1", "cert")
-	ports := somePorts(t, 8)
+	expectOutput(t, "--tls-dir troupe-tls/127.0.0.1", "cert")
+	ports := findPorts(t, 8)
 	var outs []*buffer
 	for i := range 2 {
 		out, _ := background(t, "--tls-dir troupe-tls/127.0.0.1 --port %d --gossip-port %d --console-port %d --cluster-mode-port %d --cluster encrypted "+
@@ -81,13 +81,13 @@ func TestEncryptedCluster(t *testing.T) {
 	for _, out := range outs {
 		out.await(t, "(TLS) with 16 shards")
 	}
-	says(t, fmt.Sprint("127.0.0.1:", ports[1]), "cluster status --port %d --tls-dir troupe-tls/client", ports[0])
-	says(t, "speaks TLS", "cluster status --port %d", ports[0])
-	says(t, "speaks TLS", "cluster status --port %d", ports[6])
-	says(t, "is not trusted", "cluster status --port %d --tls", ports[0])
+	expectOutput(t, fmt.Sprint("127.0.0.1:", ports[1]), "cluster status --port %d --tls-dir troupe-tls/client", ports[0])
+	expectOutput(t, "speaks TLS", "cluster status --port %d", ports[0])
+	expectOutput(t, "speaks TLS", "cluster status --port %d", ports[6])
+	expectOutput(t, "is not trusted", "cluster status --port %d --tls", ports[0])
 
 	config, _ := clientTLS{dir: "troupe-tls/client"}.config()
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{fmt.Sprint("127.0.0.1:", ports[6])}, TLSConfig: config, ReadTimeout: patience})
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{fmt.Sprint("127.0.0.1:", ports[6])}, TLSConfig: config, ReadTimeout: testTimeout})
 	defer c.Close()
 	large := strings.Repeat("0123456789", 200_000)
 	for _, key := range []string{"a", "b", "c"} {
@@ -96,9 +96,9 @@ func TestEncryptedCluster(t *testing.T) {
 		}
 	}
 	node := nodeClient{host: "127.0.0.1", port: ports[0], tls: clientTLS{dir: "troupe-tls/client"}}
-	answers(t, node, "WAIT 1 0", "1") // copies go over TLS too
-	answers(t, node, "ACL SETUSER app on >p +@read", "OK")
-	says(t, "log in as another one with --user", "cluster status --port %d --tls-dir troupe-tls/client --user app --pass p", ports[1])
+	expectReply(t, node, "WAIT 1 0", "1") // copies go over TLS too
+	expectReply(t, node, "ACL SETUSER app on >p +@read", "OK")
+	expectOutput(t, "log in as another one with --user", "cluster status --port %d --tls-dir troupe-tls/client --user app --pass p", ports[1])
 
 	anonymous := &tls.Config{RootCAs: config.RootCAs}
 	for _, c := range []struct {
@@ -117,13 +117,13 @@ func TestEncryptedCluster(t *testing.T) {
 // TestTLSDirectives: Redis's settings hold, and certificates change while the node runs.
 func TestTLSDirectives(t *testing.T) {
 	t.Chdir(t.TempDir())
-	says(t, "Keep a/authority", "cert --out a")
-	says(t, "Keep b/authority", "cert --out b")
-	ports := somePorts(t, 2)
+	expectOutput(t, "Keep a/authority", "cert --out a")
+	expectOutput(t, "Keep b/authority", "cert --out b")
+	ports := findPorts(t, 2)
 	flags := fmt.Sprintf("--isolated --cluster-enabled yes --console-port 0 --port %d --tls-port %d", ports[0], ports[1])
-	says(t, "--tls-cert-file: TLS needs this file", "node %s", flags)
+	expectOutput(t, "--tls-cert-file: TLS needs this file", "node %s", flags)
 	flags += " --tls-cert-file a/127.0.0.1/cert.pem --tls-key-file a/127.0.0.1/key.pem"
-	says(t, "or say tls-auth-clients no", "node %s", flags)
+	expectOutput(t, "or say tls-auth-clients no", "node %s", flags)
 	out, _ := background(t, "%s --tls-ca-cert-file a/127.0.0.1/clients-ca.pem", flags)
 	out.await(t, "Ctrl-C")
 
@@ -132,16 +132,16 @@ func TestTLSDirectives(t *testing.T) {
 	old, anonymous := with(clientTLS{dir: "a/client"}), with(clientTLS{ca: "a/client/ca.pem"})
 	stranger := with(clientTLS{ca: "a/client/ca.pem", cert: "b/client/cert.pem", key: "b/client/key.pem"})
 	const refused = "the node at" // it may see the alert, or the end of the connection
-	answers(t, old, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[1]))
-	answers(t, plain, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[0]))
-	answers(t, anonymous, "PING", refused)
-	answers(t, plain, "CONFIG SET tls-auth-clients optional", "OK")
-	answers(t, anonymous, "PING", "PONG")
-	answers(t, stranger, "PING", refused)
+	expectReply(t, old, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[1]))
+	expectReply(t, plain, "CLUSTER NODES", fmt.Sprintf(":%d@", ports[0]))
+	expectReply(t, anonymous, "PING", refused)
+	expectReply(t, plain, "CONFIG SET tls-auth-clients optional", "OK")
+	expectReply(t, anonymous, "PING", "PONG")
+	expectReply(t, stranger, "PING", refused)
 	for _, wrong := range []string{"tls-key-file b/127.0.0.1/key.pem", "tls-protocols TLSv1", "tls-ciphers HIGH:!AES128", "tls-ciphers RC4-MD5", "tls-ca-cert-dir nowhere"} {
-		answers(t, plain, "CONFIG SET "+wrong, "Unable to update TLS configuration")
+		expectReply(t, plain, "CONFIG SET "+wrong, "Unable to update TLS configuration")
 	}
-	answers(t, plain, "CONFIG SET tls-protocols TLSv1.2 tls-ciphers ECDHE-ECDSA-CHACHA20-POLY1305:!MEDIUM", "OK")
+	expectReply(t, plain, "CONFIG SET tls-protocols TLSv1.2 tls-ciphers ECDHE-ECDSA-CHACHA20-POLY1305:!MEDIUM", "OK")
 	before, err := old.dial()
 	if err != nil || before.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256 {
 		t.Fatalf("not the cipher that was set: %v", err)
@@ -149,14 +149,14 @@ func TestTLSDirectives(t *testing.T) {
 	defer before.Close()
 
 	for _, file := range []string{certFile, clientCAFile, keyFile} {
-		answers(t, old, "PING", "PONG") // the old files serve until the new ones fit together
+		expectReply(t, old, "PING", "PONG") // the old files serve until the new ones fit together
 		if err := os.Rename("b/127.0.0.1/"+file, "a/127.0.0.1/"+file); err != nil {
 			t.Fatal(err)
 		}
 		_ = os.Chtimes("a/127.0.0.1/"+file, time.Time{}, time.Now().Add(time.Hour)) // both may be of one tick of the clock
 	}
-	answers(t, old, "PING", "is not trusted")
-	answers(t, with(clientTLS{dir: "b/client"}), "PING", "PONG")
+	expectReply(t, old, "PING", "is not trusted")
+	expectReply(t, with(clientTLS{dir: "b/client"}), "PING", "PONG")
 	fmt.Fprint(before, "QUIT\r\n")
 	if got, err := io.ReadAll(before); string(got) != "+OK\r\n" || err != nil {
 		t.Errorf("a connection from before: %q, %v", got, err)
@@ -169,8 +169,8 @@ func TestTLSDirectives(t *testing.T) {
 
 // TestTLSWithRedis: a node and a redis-server that both want certificates exchange keys in every way.
 func TestTLSWithRedis(t *testing.T) {
-	dir, ports := t.TempDir(), somePorts(t, 2)
-	says(t, "Keep", "cert --out %s", dir)
+	dir, ports := t.TempDir(), findPorts(t, 2)
+	expectOutput(t, "Keep", "cert --out %s", dir)
 	dir += "/127.0.0.1"
 	files := fmt.Sprintf("--tls-cert-file %[1]s/cert.pem --tls-key-file %[1]s/key.pem --tls-ca-cert-file %[1]s/ca.pem --tls-replication yes", dir)
 	target.StartRedis(t, strings.Fields(fmt.Sprintf("%s --tls-port %d --repl-diskless-sync-delay 0", files, ports[0]))...)
@@ -180,7 +180,7 @@ func TestTLSWithRedis(t *testing.T) {
 	ours := nodeClient{host: "127.0.0.1", port: ports[1], tls: theirs.tls}
 	arrives := func(at nodeClient, want string) {
 		defer at.close()
-		for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+		for end := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
 			if got, err := at.call("GET", "k"); got == want {
 				return
 			} else if time.Now().After(end) {
@@ -188,13 +188,13 @@ func TestTLSWithRedis(t *testing.T) {
 			}
 		}
 	}
-	answers(t, ours, "SET k migrated", "OK")
-	answers(t, ours, fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 20000", theirs.port), "OK")
-	answers(t, ours, fmt.Sprint("REPLICAOF 127.0.0.1 ", theirs.port), "OK")
+	expectReply(t, ours, "SET k migrated", "OK")
+	expectReply(t, ours, fmt.Sprintf("MIGRATE 127.0.0.1 %d k 0 20000", theirs.port), "OK")
+	expectReply(t, ours, fmt.Sprint("REPLICAOF 127.0.0.1 ", theirs.port), "OK")
 	arrives(ours, "migrated")
-	answers(t, ours, "REPLICAOF NO ONE", "OK")
-	answers(t, ours, "SET k exported", "OK")
-	answers(t, theirs, fmt.Sprint("REPLICAOF 127.0.0.1 ", ours.port), "OK")
+	expectReply(t, ours, "REPLICAOF NO ONE", "OK")
+	expectReply(t, ours, "SET k exported", "OK")
+	expectReply(t, theirs, fmt.Sprint("REPLICAOF 127.0.0.1 ", ours.port), "OK")
 	arrives(theirs, "exported")
 }
 
@@ -211,17 +211,17 @@ func TestUnixSocket(t *testing.T) {
 	if info, err := os.Stat("s"); err != nil || info.Mode().Perm() != 0o660 {
 		t.Errorf("%v, %v", info, err)
 	}
-	says(t, "another server listens there", "node --isolated --port 0 --unixsocket s")
-	says(t, "SHARDS", "cluster status --socket s")
+	expectOutput(t, "another server listens there", "node --isolated --port 0 --unixsocket s")
+	expectOutput(t, "SHARDS", "cluster status --socket s")
 	node := nodeClient{socket: "s"}
-	answers(t, node, "CLIENT INFO", "addr=s:0 laddr=s:0")
-	answers(t, node, "CLIENT INFO", "flags=U")
-	answers(t, node, "DEBUG SLEEP 0", "OK")
+	expectReply(t, node, "CLIENT INFO", "addr=s:0 laddr=s:0")
+	expectReply(t, node, "CLIENT INFO", "flags=U")
+	expectReply(t, node, "DEBUG SLEEP 0", "OK")
 	for range 20 { // a client that closes at once is heard
 		c, _ := node.dial()
 		fmt.Fprint(c, "RPUSH list sent\r\n")
 		c.Close()
-		answers(t, node, "BLMOVE list done LEFT LEFT 0", "sent")
+		expectReply(t, node, "BLMOVE list done LEFT LEFT 0", "sent")
 	}
 	stop()
 	if left, _ := filepath.Glob("*"); len(left) > 0 {
@@ -229,16 +229,16 @@ func TestUnixSocket(t *testing.T) {
 	}
 }
 
-func TestSeveralAddresses(t *testing.T) {
+func TestMultipleBindAddresses(t *testing.T) {
 	if l, err := net.Listen("tcp", "127.0.0.2:0"); err != nil || l.Close() != nil {
 		t.Skip("this system has one loopback address")
 	}
-	ports := somePorts(t, 2)
+	ports := findPorts(t, 2)
 	out, _ := background(t, "--isolated --console-port 0 --port %d --cluster-mode-port %d --bind 127.0.0.1,-192.0.2.1,127.0.0.2", ports[0], ports[1])
 	out.await(t, fmt.Sprintf("listens on 127.0.0.1:%d, 127.0.0.2:%[1]d with", ports[0]))
 	for _, port := range ports {
 		for host, want := range map[string]string{"127.0.0.1": "PONG", "127.0.0.2": "PONG", "127.0.0.3": "no node answers"} {
-			answers(t, nodeClient{host: host, port: port}, "PING", want)
+			expectReply(t, nodeClient{host: host, port: port}, "PING", want)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestTop(t *testing.T) {
 			_, err = c.Do(time.Second, "GET", "busy")
 		}
 	}()
-	out := &until{text: "GET ", found: cancel} // with the second look, as counts only grow
+	out := &triggerWriter{text: "GET ", found: cancel} // with the second look, as counts only grow
 	cmd := rootCommand()
 	cmd.SetOut(out)
 	cmd.SetArgs([]string{"top", "--port", strconv.Itoa(g.Addr().Port)})
@@ -44,13 +44,13 @@ func TestTop(t *testing.T) {
 }
 
 // until is a writer that says when a text was written to it.
-type until struct {
+type triggerWriter struct {
 	strings.Builder
 	text  string
 	found func()
 }
 
-func (u *until) Write(p []byte) (int, error) {
+func (u *triggerWriter) Write(p []byte) (int, error) {
 	n, err := u.Builder.Write(p)
 	if strings.Contains(u.String(), u.text) {
 		u.found()

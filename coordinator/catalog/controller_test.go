@@ -10,16 +10,16 @@ import (
 )
 
 // decided returns the actions in words, identities by their letters.
-func decided(s *State, actions []Action) string {
-	var words []string
+func formatActions(s *State, actions []Action) string {
+	var parts []string
 	for _, a := range actions {
 		w := a.String()
 		if p, ok := a.(Propose); ok && p.Entry.GetLeft() != nil {
 			w = "left " + string(p.Entry.GetLeft().GetId()[:1])
 		}
-		words = append(words, w)
+		parts = append(parts, w)
 	}
-	return strings.Join(words, "; ")
+	return strings.Join(parts, "; ")
 }
 
 // group reads a raft configuration: letters of voters, of learners behind a dash; a
@@ -89,9 +89,9 @@ func TestVoters(t *testing.T) {
 		{"the leader of two leaves", "ab", "", "", "a", "a-b", "add voter 98"},
 		{"the leader of two hands over", "ab", "", "", "a", "ab", "transfer to 98"},
 	} {
-		s, apply := founded(t, 1, "a")
+		s, apply := bootstrapped(t, 1, "a")
 		for i, m := range c.members[1:] {
-			joins := someone(string(m), 1, uint64(m))
+			joins := testMember(string(m), 1, uint64(m))
 			if c.zones != "" {
 				joins.Zone = c.zones[i+1 : i+2]
 			}
@@ -100,7 +100,7 @@ func TestVoters(t *testing.T) {
 			}
 		}
 		if c.zones != "" {
-			first := someone("a", 1, 'a')
+			first := testMember("a", 1, 'a')
 			first.Zone = c.zones[:1]
 			apply(NewJoin(first, nil, 1))
 		}
@@ -124,8 +124,8 @@ func TestVoters(t *testing.T) {
 				break
 			}
 		}
-		if words := decided(s, got); words != c.want && !strings.HasPrefix(words, c.want+"; left") {
-			t.Errorf("%s: %q, want %q", c.name, words, c.want)
+		if text := formatActions(s, got); text != c.want && !strings.HasPrefix(text, c.want+"; left") {
+			t.Errorf("%s: %q, want %q", c.name, text, c.want)
 		}
 		raft.Pending = true
 		for _, a := range control.Decide(s, View{Now: now + reproposeInterval, Raft: raft, Alive: present}) {
@@ -138,42 +138,42 @@ func TestVoters(t *testing.T) {
 
 // TestVotersHaveAnswered: one that is new and has not answered yet is no voter, however
 // short the log is. raft would refuse it.
-func TestVotersHaveAnswered(t *testing.T) {
-	s, apply := founded(t, 1, "a", "b", "c")
+func TestUnresponsiveLearnerIsNotPromoted(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b", "c")
 	apply(NewBalance(true))
 	raft := group("a", "ab-.c")
 	raft.Commit = maxLearnerLag / 2
-	if got := decided(s, NewController(0).Decide(s, View{Raft: raft})); got != "" {
+	if got := formatActions(s, NewController(0).Decide(s, View{Raft: raft})); got != "" {
 		t.Error(got)
 	}
 }
 
 // TestDownBeforeItsCatalog: gossip saw a new member late, so it was called down before it had the catalog. It can
 // send heartbeats only with that, so it must get it although it is down.
-func TestDownBeforeItsCatalog(t *testing.T) {
-	s, apply := founded(t, 1, "a", "b")
+func TestDownMemberBecomesLearner(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
 	apply(NewBalance(true))
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
-	for _, there := range []bool{false, true} {
-		want := map[bool]string{true: "add learner 98"}[there]
-		view := View{Raft: group("a", "a"), Alive: func(string) bool { return there }}
-		if got := decided(s, NewController(0).Decide(s, view)); got != want {
-			t.Errorf("gossip sees it: %v; %q, want %q", there, got, want)
+	for _, alive := range []bool{false, true} {
+		want := map[bool]string{true: "add learner 98"}[alive]
+		view := View{Raft: group("a", "a"), Alive: func(string) bool { return alive }}
+		if got := formatActions(s, NewController(0).Decide(s, view)); got != want {
+			t.Errorf("gossip sees it: %v; %q, want %q", alive, got, want)
 		}
 	}
 }
 
 // TestVotersHavePatience: a voter that is down is not replaced at once, a learner that
 // has left hears of it.
-func TestVotersHavePatience(t *testing.T) {
-	s, apply := founded(t, 1, "a", "b", "c", "d")
+func TestVoterTimeouts(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
 	raft := group("a", "aBc-d")
 	control := NewController(0)
 	apply(NewDown(s.ByID(id("b")), 0, nil, 1))
 	apply(NewBalance(true))
 	at := func(now int64, want string) {
 		t.Helper()
-		if got := decided(s, control.Decide(s, View{Now: now, Raft: raft})); got != want {
+		if got := formatActions(s, control.Decide(s, View{Now: now, Raft: raft})); got != want {
 			t.Errorf("at %d: %q, want %q", now, got, want)
 		}
 	}
@@ -196,7 +196,7 @@ func TestVotersHavePatience(t *testing.T) {
 }
 
 func TestMovesBegin(t *testing.T) {
-	s, apply := founded(t, 8, "a", "b")
+	s, apply := bootstrapped(t, 8, "a", "b")
 	control, raft := NewController(0), group("a", "a-b")
 	var loads Loads
 	at := func(now int64, want string) []Action {
@@ -205,7 +205,7 @@ func TestMovesBegin(t *testing.T) {
 			return member != id("d")
 		}})
 		actions = slices.DeleteFunc(actions, func(a Action) bool { _, ok := a.(Propose); return !ok })
-		if got := decided(s, actions); got != want {
+		if got := formatActions(s, actions); got != want {
 			t.Fatalf("at %d: %s\nwant %s", now, got, want)
 		}
 		return actions
@@ -227,7 +227,7 @@ func TestMovesBegin(t *testing.T) {
 	begin = at(settleTime+reproposeInterval+1, "move shard 1 of epoch 1 from 1 to 2: even")
 	apply(begin[0].(Propose).Entry)
 	// A third member: after a while it gets its own.
-	apply(NewJoin(someone("c", 1, 'c'), nil, 1))
+	apply(NewJoin(testMember("c", 1, 'c'), nil, 1))
 	raft = group("a", "a-b.c")
 	at(10_000, "")
 	at(10_000+settleTime-1, "")
@@ -260,7 +260,7 @@ func TestMovesBegin(t *testing.T) {
 	commit(3)
 	at(30_002, "") // a 3, b 3, c 2
 	// Nothing is given to who is not alive for serf.
-	apply(NewJoin(someone("d", 1, 'd'), nil, 1))
+	apply(NewJoin(testMember("d", 1, 'd'), nil, 1))
 	at(40_000, "")
 	at(50_000, "")
 }
@@ -272,7 +272,7 @@ func TestControllerIsQuietWithoutACluster(t *testing.T) {
 }
 
 func TestLoads(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b")
+	s, apply := bootstrapped(t, 2, "a", "b")
 	var none *Loads
 	if none.Load(0) != 0 || none.Keys(s, 1) != nil {
 		t.Error("nothing is known")
@@ -288,7 +288,7 @@ func TestLoads(t *testing.T) {
 	if l.Load(1) != 60 || fmt.Sprint(l.Keys(s, 1), l.Keys(s, 2)) != "[{0 5}] [{1 6}]" {
 		t.Error("what the last owner said of a shard counts until the new one has told")
 	}
-	apply(again("a", 2, 'a', l.Keys(s, 1), 9))
+	apply(rejoinEntry("a", 2, 'a', l.Keys(s, 1), 9))
 	if p := s.Assignment(0); p.LostKeys != 5 || l.Keys(s, 1) != nil {
 		t.Errorf("%+v %v", p, l.Keys(s, 1))
 	}
@@ -306,8 +306,8 @@ func TestLoads(t *testing.T) {
 
 // A node that has just got a shard and dies has lost what the shard had when it came,
 // once: what is said of a shard is void when it has lost its data, or has moved on.
-func TestKeysOfShardThatHasMoved(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b")
+func TestKeysOfMovedShard(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b")
 	var l Loads
 	l.Report(s, id("a"), 1, []ShardLoad{{0, 5, 5, 0}, {1, 6, 6, 0}})
 	l.Report(s, id("b"), 1, nil)
@@ -315,7 +315,7 @@ func TestKeysOfShardThatHasMoved(t *testing.T) {
 		apply(NewMoveBegin(i, s.Assignment(i).Epoch, id("b")))
 		apply(NewMoveCommit(i, s.Assignment(i).MoveID))
 	}
-	apply(again("b", 2, 'b', l.Keys(s, 2), 9))
+	apply(rejoinEntry("b", 2, 'b', l.Keys(s, 2), 9))
 	for i := range 2 {
 		if p := s.Assignment(i); p.LostAt != 9 || p.LostKeys != int64(5+i) {
 			t.Errorf("shard %d: %+v", i, p)

@@ -9,13 +9,13 @@ import (
 
 // storage is what a process of a clusterWorld has of shards. Their data is a number, which grows with each write.
 type storage struct {
-	disk    uint64         // 0: there is none
-	kept    map[int]onDisk // by shard
-	open    map[int]uint64 // epochs of the shards that it serves
-	brought map[uint64]int // data by the move that has brought it
-	sealed  map[int]uint64 // shards that are being handed over, with their epochs
-	handing *process       // that is to get them, nil: none are
-	rests   int64          // until when it tries to hand over what it has, before it ends; 0: it does not end
+	disk             uint64         // 0: there is none
+	stored           map[int]onDisk // by shard
+	open             map[int]uint64 // epochs of the shards that it serves
+	moved            map[uint64]int // data by the move that has brought it
+	sealed           map[int]uint64 // shards that are being handed over, with their epochs
+	switchoverTarget *process       // that is to get them, nil: none are
+	restartDeadline  int64          // until when it tries to hand over what it has, before it ends; 0: it does not end
 }
 
 type onDisk struct {
@@ -24,7 +24,7 @@ type onDisk struct {
 }
 
 func newStorage(disk bool) storage {
-	s := storage{kept: map[int]onDisk{}, open: map[int]uint64{}, brought: map[uint64]int{}, sealed: map[int]uint64{}}
+	s := storage{stored: map[int]onDisk{}, open: map[int]uint64{}, moved: map[uint64]int{}, sealed: map[int]uint64{}}
 	if disk {
 		s.disk = 1
 	}
@@ -34,15 +34,15 @@ func newStorage(disk bool) storage {
 func (p *process) join(now int64) *Entry {
 	p.m.DiskID = p.disk
 	join := NewJoin(p.m, nil, now)
-	for _, i := range slices.Sorted(maps.Keys(p.kept)) {
-		AddStoredShards(join, []topology.StoredShard{p.kept[i].StoredShard})
+	for _, i := range slices.Sorted(maps.Keys(p.stored)) {
+		AddStoredShards(join, []topology.StoredShard{p.stored[i].StoredShard})
 	}
 	return join
 }
 
-func (p *process) keep(k topology.StoredShard, data int) {
+func (p *process) store(k topology.StoredShard, data int) {
 	if p.disk != 0 {
-		p.kept[k.Shard] = onDisk{k, data}
+		p.stored[k.Shard] = onDisk{k, data}
 	}
 }
 
@@ -56,7 +56,7 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		now := w.s.Assignment(i)
 		if now.Primary != number {
 			if now.MoveTarget != number {
-				delete(p.kept, i)
+				delete(p.stored, i)
 			}
 			delete(p.open, i)
 			continue
@@ -66,24 +66,24 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 				continue // it hears of it later
 			}
 			data := 0
-			if k, ok := p.kept[i]; ok && now.Matches(k.StoredShard) {
+			if k, ok := p.stored[i]; ok && now.Matches(k.StoredShard) {
 				data = k.data
-				w.kept++
+				w.fromDisk++
 			} else if now.FromSwitchover() {
-				data = p.partners.standby[now.PromotedFrom].get(i, &now)
-				w.handed++
+				data = p.replication.standby[now.PromotedFrom].get(i, &now)
+				w.switchedOver++
 			} else if now.PromotedFrom != 0 && now.SinceEpoch < now.Epoch {
-				data = p.partners.standby[now.PromotedFrom].get(i, &now)
-				w.taken++
+				data = p.replication.standby[now.PromotedFrom].get(i, &now)
+				w.failedOver++
 			} else if now.SourceMoveID != 0 && now.SinceEpoch == now.Epoch {
-				data = p.brought[now.SourceMoveID]
+				data = p.moved[now.SourceMoveID]
 			}
 			if data != w.written[i] {
-				w.t.Fatalf("shard %d opens at node %d with data %d, not %d: %+v, %+v", i, number, data, w.written[i], now, p.kept[i])
+				w.t.Fatalf("shard %d opens at node %d with data %d, not %d: %+v, %+v", i, number, data, w.written[i], now, p.stored[i])
 			}
 			p.open[i] = now.Epoch
-			p.keep(topology.StoredShard{Shard: i, Epoch: now.Epoch}, data)
-			w.pass(p, m.IncarnationID, i, &now, data)
+			p.store(topology.StoredShard{Shard: i, Epoch: now.Epoch}, data)
+			w.replicateWrite(p, m.IncarnationID, i, &now, data)
 		}
 		if w.stalled(p) {
 			continue
@@ -93,43 +93,43 @@ func (w *clusterWorld) serve(p *process, m *Member) {
 		}
 		if now.MoveTarget == 0 || w.now < w.moves[now.MoveID] { // else it is sealed
 			w.written[i]++
-			p.keep(topology.StoredShard{Shard: i, Epoch: now.Epoch}, w.written[i])
-			w.pass(p, m.IncarnationID, i, &now, w.written[i])
+			p.store(topology.StoredShard{Shard: i, Epoch: now.Epoch}, w.written[i])
+			w.replicateWrite(p, m.IncarnationID, i, &now, w.written[i])
 		}
 	}
 }
 
 // bring gives a shard's data to the target of its move, and tells whether it is there.
-func (w *clusterWorld) bring(shard int) bool {
+func (w *clusterWorld) transfer(shard int) bool {
 	now := w.s.Assignment(shard)
-	from, to := w.of(now.Primary), w.of(now.MoveTarget)
+	from, to := w.processOf(now.Primary), w.processOf(now.MoveTarget)
 	if to == nil {
 		return false
 	}
-	if _, there := to.brought[now.MoveID]; there {
+	if _, there := to.moved[now.MoveID]; there {
 		return true
 	}
 	if from == nil || from.open[shard] != now.Epoch || w.stalled(to) {
 		return false
 	}
-	w.arrive(to, w.s.ByNumber(now.MoveTarget).IncarnationID, now.MoveID, w.written[shard])
-	to.brought[now.MoveID] = w.written[shard]
-	to.keep(topology.StoredShard{Shard: shard, MoveID: now.MoveID}, w.written[shard])
+	w.replicateMove(to, w.s.ByNumber(now.MoveTarget).IncarnationID, now.MoveID, w.written[shard])
+	to.moved[now.MoveID] = w.written[shard]
+	to.store(topology.StoredShard{Shard: shard, MoveID: now.MoveID}, w.written[shard])
 	return true
 }
 
 // of returns the process that the catalog has for a member, nil if it does not run.
-func (w *clusterWorld) of(n topology.MemberNumber) *process {
+func (w *clusterWorld) processOf(n topology.MemberNumber) *process {
 	m := w.s.ByNumber(n)
 	for _, p := range w.nodes {
-		if m != nil && p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.up && !p.gone {
+		if m != nil && p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.up && !p.removed {
 			return p
 		}
 	}
 	return nil
 }
 
-func (w *clusterWorld) places() (all []topology.Assignment) {
+func (w *clusterWorld) assignments() (all []topology.Assignment) {
 	for i := range w.s.Shards() {
 		all = append(all, w.s.Assignment(i))
 	}
@@ -143,7 +143,7 @@ func (w *clusterWorld) checkLoss(before []topology.Assignment, safe []bool, e *E
 		for _, p := range w.nodes {
 			if p.m.ID == string(join.GetId()) && p.disk == join.GetDiskId() {
 				p.disk++
-				p.kept = map[int]onDisk{}
+				p.stored = map[int]onDisk{}
 			}
 		}
 	}

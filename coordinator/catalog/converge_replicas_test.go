@@ -9,15 +9,15 @@ import (
 )
 
 // partners are those who get a process's log, and what it has of others' logs. Both end with the process.
-type partners struct {
-	theirs  map[topology.Replica]*partner
-	standby map[topology.IncarnationID]*standby
-	asleep  int64 // until when it does nothing, and does not know of it
-	heard   int64 // its last heartbeat
+type replication struct {
+	links       map[topology.Replica]*replicaLink
+	standby     map[topology.IncarnationID]*standby
+	pausedUntil int64 // until when it does nothing, and does not know of it
+	heartbeatAt int64 // its last heartbeat
 }
 
-func newPartners() partners {
-	return partners{theirs: map[topology.Replica]*partner{}, standby: map[topology.IncarnationID]*standby{}}
+func newReplication() replication {
+	return replication{links: map[topology.Replica]*replicaLink{}, standby: map[topology.IncarnationID]*standby{}}
 }
 
 // standby is what a process has of another one's log.
@@ -41,31 +41,31 @@ func (s *standby) get(shard int, at *topology.Assignment) int {
 }
 
 // partner is a process that is to have a copy.
-type partner struct {
+type replicaLink struct {
 	to          *process
 	incarnation uint64
-	has         map[int]uint64 // shards, with their epochs
-	gate        bool           // nothing is acknowledged that it does not have, as the catalog may count it
-	leaves      bool           // its link is broken, or it is not needed
+	shards      map[int]uint64 // shards, with their epochs
+	gating      bool           // nothing is acknowledged that it does not have, as the catalog may count it
+	closing     bool           // its link is broken, or it is not needed
 }
 
-func (t *partner) there(now int64) bool {
-	return t.to.up && !t.to.gone && t.to.m.Incarnation == t.incarnation && now >= t.to.asleep
+func (t *replicaLink) connected(now int64) bool {
+	return t.to.up && !t.to.removed && t.to.m.Incarnation == t.incarnation && now >= t.to.pausedUntil
 }
 
-func (t *partner) standby(of topology.IncarnationID) *standby {
-	s := t.to.partners.standby[of]
+func (t *replicaLink) standby(of topology.IncarnationID) *standby {
+	s := t.to.replication.standby[of]
 	if s == nil {
 		s = &standby{data: map[int]int{}, arriving: map[uint64]int{}}
-		t.to.partners.standby[of] = s
+		t.to.replication.standby[of] = s
 	}
 	return s
 }
 
 // stalled tells whether a process can acknowledge nothing, as it waits for a partner that has not all.
 func (w *clusterWorld) stalled(p *process) bool {
-	for _, t := range p.theirs {
-		if t.gate && (t.leaves || !t.there(w.now)) {
+	for _, t := range p.links {
+		if t.gating && (t.closing || !t.connected(w.now)) {
 			return true
 		}
 	}
@@ -73,41 +73,41 @@ func (w *clusterWorld) stalled(p *process) bool {
 }
 
 // pass gives the data of a shard to the partners that follow it.
-func (w *clusterWorld) pass(p *process, of topology.IncarnationID, shard int, at *topology.Assignment, data int) {
-	for _, t := range p.theirs {
-		if !t.there(w.now) {
+func (w *clusterWorld) replicateWrite(p *process, of topology.IncarnationID, shard int, at *topology.Assignment, data int) {
+	for _, t := range p.links {
+		if !t.connected(w.now) {
 			continue
 		}
 		s := t.standby(of)
 		if _, arrived := s.arriving[at.SourceMoveID]; arrived && p.open[shard] == at.Epoch {
-			t.has[shard] = at.Epoch
+			t.shards[shard] = at.Epoch
 			delete(s.arriving, at.SourceMoveID)
 		}
-		if t.has[shard] == at.Epoch {
+		if t.shards[shard] == at.Epoch {
 			s.data[shard] = data
 		}
 	}
 }
 
 // arrive gives the data of a move to the partners that get the log now.
-func (w *clusterWorld) arrive(p *process, of topology.IncarnationID, move uint64, data int) {
-	for _, t := range p.theirs {
-		if t.there(w.now) {
+func (w *clusterWorld) replicateMove(p *process, of topology.IncarnationID, move uint64, data int) {
+	for _, t := range p.links {
+		if t.connected(w.now) {
 			t.standby(of).arriving[move] = data
 		}
 	}
 }
 
 // share makes what holders have of shards that were just taken over a part of their copies of the heir.
-func (w *clusterWorld) share(before []topology.Assignment) {
+func (w *clusterWorld) adoptSurvivors(before []topology.Assignment) {
 	for i, was := range before {
 		now := w.s.Assignment(i)
 		promoted := w.s.ByNumber(now.Primary)
 		for _, c := range promoted.InSync {
-			if to := w.of(c.Member); to != nil && now.Epoch != was.Epoch && now.ReplicatedOn(c.IncarnationID) {
-				(&partner{to: to}).standby(promoted.IncarnationID).data[i] = to.partners.standby[now.PromotedFrom].get(i, &was)
-				if p := w.of(promoted.Number); p != nil && p.theirs[c] != nil {
-					p.theirs[c].has[i] = now.Epoch
+			if to := w.processOf(c.Member); to != nil && now.Epoch != was.Epoch && now.ReplicatedOn(c.IncarnationID) {
+				(&replicaLink{to: to}).standby(promoted.IncarnationID).data[i] = to.replication.standby[now.PromotedFrom].get(i, &was)
+				if p := w.processOf(promoted.Number); p != nil && p.links[c] != nil {
+					p.links[c].shards[i] = now.Epoch
 				}
 			}
 		}
@@ -115,49 +115,49 @@ func (w *clusterWorld) share(before []topology.Assignment) {
 }
 
 // copy lets a process look after its partners, as its shell does.
-func (w *clusterWorld) copy(p *process, m *Member) {
+func (w *clusterWorld) manageReplicas(p *process, m *Member) {
 	var all []topology.Member
 	for _, m := range w.s.Members() {
 		all = append(all, m.Member)
 	}
 	wanted, ready := map[topology.Replica]bool{}, true
 	for _, n := range placement.Replicas(all, m.Number, w.s.ReplicationFactor()-1) {
-		other, to := w.s.ByNumber(n), w.of(n)
+		other, to := w.s.ByNumber(n), w.processOf(n)
 		at := topology.Replica{Member: n, IncarnationID: other.IncarnationID}
-		if wanted[at] = true; p.theirs[at] == nil && to != nil {
-			delete(to.partners.standby, m.IncarnationID) // from an earlier link
-			p.theirs[at] = &partner{to: to, incarnation: to.m.Incarnation, has: map[int]uint64{}}
+		if wanted[at] = true; p.links[at] == nil && to != nil {
+			delete(to.replication.standby, m.IncarnationID) // from an earlier link
+			p.links[at] = &replicaLink{to: to, incarnation: to.m.Incarnation, shards: map[int]uint64{}}
 		}
 		ready = ready && m.HasInSyncReplica(&other.Member)
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(p.theirs), func(a, b topology.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
-		t := p.theirs[at]
+	for _, at := range slices.SortedFunc(maps.Keys(p.links), func(a, b topology.Replica) int { return int(a.IncarnationID) - int(b.IncarnationID) }) {
+		t := p.links[at]
 		now := w.s.ByNumber(at.Member)
 		if now == nil || now.IncarnationID != at.IncarnationID {
-			delete(p.theirs, at) // that process is over
+			delete(p.links, at) // that process is over
 			continue
 		}
-		switch t.leaves = t.leaves || !t.there(w.now) || ready && !wanted[at]; {
-		case t.leaves && !t.gate:
-			delete(p.theirs, at)
-		case t.leaves:
-			w.ask(NewReplicaDrop(m, now.incarnationRef(), false), func(r Result) {
-				if r.Refused == Accepted && p.theirs[at] == t {
-					delete(p.theirs, at)
+		switch t.closing = t.closing || !t.connected(w.now) || ready && !wanted[at]; {
+		case t.closing && !t.gating:
+			delete(p.links, at)
+		case t.closing:
+			w.submit(NewReplicaDrop(m, now.incarnationRef(), false), func(r Result) {
+				if r.Refused == Accepted && p.links[at] == t {
+					delete(p.links, at)
 				}
 			})
 		default:
-			w.fill(p, m, now, t)
+			w.fullSync(p, m, now, t)
 		}
 	}
 }
 
 // fill gives a partner the shards that it lacks, and tells the catalog.
-func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
-	var present, bare []topology.StoredShard
+func (w *clusterWorld) fullSync(p *process, m, to *Member, t *replicaLink) {
+	var present, underReplicated []topology.StoredShard
 	for i := range w.s.Shards() {
 		now := w.s.Assignment(i)
-		if _, came := p.brought[now.MoveID]; came && now.MoveTarget == m.Number && !m.HasInSyncReplica(&to.Member) {
+		if _, came := p.moved[now.MoveID]; came && now.MoveTarget == m.Number && !m.HasInSyncReplica(&to.Member) {
 			if _, complete := t.standby(m.IncarnationID).arriving[now.MoveID]; !complete {
 				return // it waits for the end of the move
 			}
@@ -165,30 +165,30 @@ func (w *clusterWorld) fill(p *process, m, to *Member, t *partner) {
 		if now.Primary != m.Number || p.open[i] != now.Epoch {
 			continue
 		}
-		t.has[i] = now.Epoch
+		t.shards[i] = now.Epoch
 		t.standby(m.IncarnationID).data[i] = w.written[i]
 		k := topology.StoredShard{Shard: i, Epoch: now.Epoch}
 		present = append(present, k)
 		everywhere := true // where the catalog has a copy; others may be about to be added
 		for _, at := range m.InSync {
-			everywhere = everywhere && (at.Member == 0 || p.theirs[at] != nil && p.theirs[at].has[i] == now.Epoch)
+			everywhere = everywhere && (at.Member == 0 || p.links[at] != nil && p.links[at].shards[i] == now.Epoch)
 		}
 		if now.UnderReplicated && everywhere {
-			bare = append(bare, k)
+			underReplicated = append(underReplicated, k)
 		}
 	}
 	if !m.HasInSyncReplica(&to.Member) {
-		t.gate = true
-		w.ask(NewReplicaAdd(m, to.incarnationRef(), present), nil)
-	} else if len(bare) > 0 {
-		w.ask(NewMarkReplicated(m, bare), nil)
+		t.gating = true
+		w.submit(NewReplicaAdd(m, to.incarnationRef(), present), nil)
+	} else if len(underReplicated) > 0 {
+		w.submit(NewMarkReplicated(m, underReplicated), nil)
 	}
 }
 
 // ask proposes an entry, which may come twice. then, if not nil, gets each result.
-func (w *clusterWorld) ask(e *Entry, then func(Result)) {
+func (w *clusterWorld) submit(e *Entry, then func(Result)) {
 	if then != nil {
-		w.told[e] = then
+		w.callbacks[e] = then
 	}
 	w.propose(e)
 	if w.rng.IntN(4) == 0 {
@@ -201,12 +201,12 @@ func (w *clusterWorld) view() View {
 	return View{
 		Now: w.now, At: w.now, Raft: w.raft(), Loads: &w.loads,
 		Alive: func(member string) bool {
-			return slices.ContainsFunc(w.nodes, func(p *process) bool { return p.m.ID == member && p.up && !p.gone && w.now >= p.asleep })
+			return slices.ContainsFunc(w.nodes, func(p *process) bool { return p.m.ID == member && p.up && !p.removed && w.now >= p.pausedUntil })
 		},
 		LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 			for _, p := range w.nodes {
-				if p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.heard > 0 {
-					return HeartbeatInfo{Age: w.now - p.heard, MaxClusterVersion: ClusterVersion}, true
+				if p.m.ID == m.ID && p.m.Incarnation == m.Incarnation && p.heartbeatAt > 0 {
+					return HeartbeatInfo{Age: w.now - p.heartbeatAt, MaxClusterVersion: ClusterVersion}, true
 				}
 			}
 			return HeartbeatInfo{}, false
@@ -216,13 +216,13 @@ func (w *clusterWorld) view() View {
 
 // checkCopies: whoever the catalog has as a copy of a member's log has all that the member has ever acknowledged, but for bare
 // shards of which it is no holder.
-func (w *clusterWorld) checkCopies() {
+func (w *clusterWorld) checkReplicas() {
 	for i := range w.s.Shards() {
 		at := w.s.Assignment(i)
 		primary := w.s.ByNumber(at.Primary)
 		for _, c := range primary.InSync {
-			if to := w.of(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID && at.ReplicatedOn(c.IncarnationID) {
-				if data := to.partners.standby[primary.IncarnationID].get(i, &at); data != w.written[i] {
+			if to := w.processOf(c.Member); to != nil && w.s.ByNumber(c.Member).IncarnationID == c.IncarnationID && at.ReplicatedOn(c.IncarnationID) {
+				if data := to.replication.standby[primary.IncarnationID].get(i, &at); data != w.written[i] {
 					w.t.Fatalf("seed %d at %d: member %d counts as a copy of %d and has shard %d with %d, not %d: %+v", w.seed, w.now, c.Member, at.Primary, i, data, w.written[i], at)
 				}
 			}
@@ -236,8 +236,8 @@ func (w *clusterWorld) survivors() (all []bool) {
 	for i := range w.s.Members() {
 		m := &w.s.Members()[i]
 		promoted, _ := w.s.PromotionCandidate(m, func(m *Member) bool {
-			p := w.of(m.Number)
-			return p != nil && w.now >= p.asleep && w.now-p.heard <= maxCandidateHeartbeatAge
+			p := w.processOf(m.Number)
+			return p != nil && w.now >= p.pausedUntil && w.now-p.heartbeatAt <= maxCandidateHeartbeatAge
 		})
 		survives[m.Number] = promoted != nil
 	}

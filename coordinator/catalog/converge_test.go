@@ -15,41 +15,41 @@ import (
 // back with and without their logs, and leave; a raft group reduced to who votes; moves
 // that take their time. Entries of the leader are carried out at once, or late.
 type clusterWorld struct {
-	t       *testing.T
-	rng     *rand.Rand
-	now     int64
-	s       *State
-	nodes   []*process
-	peers   []Peer
-	leader  *process
-	term    uint64
-	control *Controller
-	arbiter LeaseManager
-	loads   Loads
-	due     map[int64][]*Entry
-	moves   map[uint64]int64 // when they will be done
-	weights []int64          // of shards
-	written []int            // how often each shard's data was changed since it was empty
-	acts    int
-	kept    int // shards that have opened with data from a disk
-	taken   int // with that of a copy
-	handed  int // that was handed over
-	told    map[*Entry]func(Result)
-	seed    uint64
+	t            *testing.T
+	rng          *rand.Rand
+	now          int64
+	s            *State
+	nodes        []*process
+	peers        []Peer
+	leader       *process
+	term         uint64
+	control      *Controller
+	leases       LeaseManager
+	loads        Loads
+	due          map[int64][]*Entry
+	moves        map[uint64]int64 // when they will be done
+	weights      []int64          // of shards
+	written      []int            // how often each shard's data was changed since it was empty
+	actions      int
+	fromDisk     int // shards that have opened with data from a disk
+	failedOver   int // with that of a copy
+	switchedOver int // that was handed over
+	callbacks    map[*Entry]func(Result)
+	seed         uint64
 }
 
 type process struct {
-	m     Member
-	up    bool
-	gone  bool // forgotten, or has left
-	since int64
+	m       Member
+	up      bool
+	removed bool // forgotten, or has left
+	since   int64
 	storage
-	partners
+	replication
 }
 
 func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 	w := &clusterWorld{t: t, rng: rand.New(rand.NewPCG(seed, 3)), s: New(), due: map[int64][]*Entry{}, moves: map[uint64]int64{}}
-	w.seed, w.told = seed, map[*Entry]func(Result){}
+	w.seed, w.callbacks = seed, map[*Entry]func(Result){}
 	w.start()
 	shards := 1 + w.rng.IntN(40)
 	for range shards {
@@ -65,10 +65,10 @@ func newClusterWorld(t *testing.T, seed uint64) *clusterWorld {
 // start starts another process.
 func (w *clusterWorld) start() {
 	n := uint64(len(w.nodes) + 1)
-	m := someone("a", 1, n*100)
+	m := testMember("a", 1, n*100)
 	m.ID, m.Name, m.Zone = fmt.Sprintf("%040x", n), fmt.Sprint("node-", n), string("xxyz"[w.rng.IntN(4)])
 	p := &process{m: m, up: true, since: w.now}
-	p.storage, p.partners = newStorage(w.rng.IntN(3) > 0), newPartners()
+	p.storage, p.replication = newStorage(w.rng.IntN(3) > 0), newReplication()
 	if p.m.Witness = n > 1 && w.rng.IntN(4) == 0; p.m.Witness {
 		p.storage = newStorage(false)
 	}
@@ -79,7 +79,7 @@ func (w *clusterWorld) apply(e *Entry) {
 	var before []topology.Assignment
 	var safe []bool
 	if w.s.Shards() > 0 {
-		before, safe = w.places(), w.survivors()
+		before, safe = w.assignments(), w.survivors()
 	}
 	r := w.s.Apply(w.s.Applied()+1, e.Encode())
 	if err := w.s.check(); err != nil {
@@ -87,9 +87,9 @@ func (w *clusterWorld) apply(e *Entry) {
 	}
 	w.checkLoss(before, safe, e, r)
 	if e.GetFailover() != nil {
-		w.share(before)
+		w.adoptSurvivors(before)
 	}
-	if then := w.told[e]; then != nil {
+	if then := w.callbacks[e]; then != nil {
 		then(r)
 	}
 }
@@ -97,7 +97,7 @@ func (w *clusterWorld) apply(e *Entry) {
 // node returns the process with this raft id, nil if its log is lost.
 func (w *clusterWorld) node(raft uint64) *process {
 	for _, p := range w.nodes {
-		if p.m.RaftID == raft && !p.gone {
+		if p.m.RaftID == raft && !p.removed {
 			return p
 		}
 	}
@@ -106,7 +106,7 @@ func (w *clusterWorld) node(raft uint64) *process {
 
 // safe tells whether most voters have their logs still without p's, so that the group
 // can go on one day.
-func (w *clusterWorld) safe(without *process) bool {
+func (w *clusterWorld) canLoseLog(without *process) bool {
 	voters, complete := 0, 0
 	for _, p := range w.peers {
 		if n := w.node(p.ID); p.Voter {
@@ -120,7 +120,7 @@ func (w *clusterWorld) safe(without *process) bool {
 }
 
 // bears tells whether there is a quorum without p.
-func (w *clusterWorld) bears(p *process) bool {
+func (w *clusterWorld) hasQuorumWithout(p *process) bool {
 	voters, live := 0, 0
 	for _, peer := range w.peers {
 		if n := w.node(peer.ID); peer.Voter {
@@ -134,7 +134,7 @@ func (w *clusterWorld) bears(p *process) bool {
 }
 
 // lead keeps a leader while most voters are up.
-func (w *clusterWorld) lead() {
+func (w *clusterWorld) ensureLeader() {
 	var live []*process
 	voters := 0
 	for _, p := range w.peers {
@@ -165,7 +165,7 @@ func (w *clusterWorld) elect(p *process) {
 	}
 	w.leader = p
 	w.term++
-	w.arbiter.BecomeLeader(w.s, w.term, w.now)
+	w.leases.BecomeLeader(w.s, w.term, w.now)
 	w.control = NewController(w.now)
 }
 
@@ -181,32 +181,32 @@ func (w *clusterWorld) propose(e *Entry) {
 }
 
 // turn is 100 ms.
-func (w *clusterWorld) turn() {
+func (w *clusterWorld) tick() {
 	w.now += 100
-	if w.lead(); w.leader == nil {
+	if w.ensureLeader(); w.leader == nil {
 		return
 	}
 	for _, e := range w.due[w.now] {
 		w.apply(e)
 	}
 	delete(w.due, w.now)
-	w.beats()
-	for _, e := range w.arbiter.Tick(w.s, &w.loads, w.now, w.now) {
+	w.runProcesses()
+	for _, e := range w.leases.Tick(w.s, &w.loads, w.now, w.now) {
 		w.propose(e)
 	}
-	w.finish()
+	w.finishMoves()
 	for _, a := range w.control.Decide(w.s, w.view()) {
-		w.acts++
+		w.actions++
 		w.act(a)
 	}
 	w.checkMoves()
-	w.checkCopies()
+	w.checkReplicas()
 }
 
 // beats lets all processes join and send heartbeats, and those that have left end.
-func (w *clusterWorld) beats() {
+func (w *clusterWorld) runProcesses() {
 	for _, p := range w.nodes {
-		if !p.up || p.gone || w.now < p.asleep {
+		if !p.up || p.removed || w.now < p.pausedUntil {
 			continue
 		}
 		m := w.s.ByID(p.m.ID)
@@ -216,12 +216,12 @@ func (w *clusterWorld) beats() {
 		case m != nil && m.Incarnation == p.m.Incarnation:
 			w.serve(p, m)
 			if w.rng.IntN(3) == 0 {
-				w.copy(p, m)
-				w.exchange(p, m)
+				w.manageReplicas(p, m)
+				w.runSwitchovers(p, m)
 			}
 			if w.now%300 == 0 {
-				p.heard = w.now
-				w.arbiter.Heartbeat(w.s, p.m.ID, p.m.Incarnation, w.now)
+				p.heartbeatAt = w.now
+				w.leases.Heartbeat(w.s, p.m.ID, p.m.Incarnation, w.now)
 			}
 			if m.Leaving && w.now%1000 == 0 && w.s.ShardCount(m.Number) == 0 && !w.votes(p.m.RaftID) {
 				w.propose(NewLeft(p.m.ID)) // as a node does that is to end
@@ -230,7 +230,7 @@ func (w *clusterWorld) beats() {
 				w.loads.Report(w.s, p.m.ID, p.m.Incarnation, []ShardLoad{{i, w.weights[i], w.weights[i], 0}})
 			}
 		case m == nil && w.node(p.m.RaftID) != nil && p.m.Leaving:
-			p.gone, p.up = true, false
+			p.removed, p.up = true, false
 		case w.now%1000 == 0:
 			join := p.join(w.now)
 			if m != nil && w.rng.IntN(2) == 0 {
@@ -309,7 +309,7 @@ func (w *clusterWorld) checkQuorum(a ConfChange) {
 }
 
 // finish ends the moves whose time has come.
-func (w *clusterWorld) finish() {
+func (w *clusterWorld) finishMoves() {
 	for i := range w.s.Shards() {
 		p := w.s.Assignment(i)
 		if p.MoveTarget == 0 {
@@ -318,7 +318,7 @@ func (w *clusterWorld) finish() {
 		at, ok := w.moves[p.MoveID]
 		if !ok {
 			w.moves[p.MoveID] = w.now + 200 + w.rng.Int64N(1500)
-		} else if w.now >= at && w.bring(i) {
+		} else if w.now >= at && w.transfer(i) {
 			w.propose(NewMoveCommit(i, p.MoveID))
 		}
 	}
@@ -342,40 +342,40 @@ func (w *clusterWorld) checkMoves() {
 }
 
 // happen lets something happen to a process.
-func (w *clusterWorld) happen() {
+func (w *clusterWorld) randomEvent() {
 	p := w.nodes[w.rng.IntN(len(w.nodes))]
 	m := w.s.ByID(p.m.ID)
 	switch w.rng.IntN(10) {
 	case 9:
-		p.asleep = w.now + w.rng.Int64N(6000)
+		p.pausedUntil = w.now + w.rng.Int64N(6000)
 	case 0, 1:
 		if len(w.nodes) < 9 {
 			w.start()
 		}
 	case 2, 3:
-		if w.bears(p) || w.rng.IntN(8) == 0 {
+		if w.hasQuorumWithout(p) || w.rng.IntN(8) == 0 {
 			p.up = false
 		}
 	case 4, 5, 6:
-		if !p.up && !p.gone {
+		if !p.up && !p.removed {
 			w.restart(p)
 		}
 	case 7:
 		if p.up && m != nil && w.leader != nil && p.disk != 0 && w.rng.IntN(2) == 0 {
-			p.rests = w.now + 3000
-			w.ask(NewGracefulRestart(m, false, w.now), nil)
+			p.restartDeadline = w.now + 3000
+			w.submit(NewGracefulRestart(m, false, w.now), nil)
 		} else if p.up && m != nil && w.leader != nil {
 			w.apply(NewLeaving(p.m.ID, w.now))
 			p.m.Leaving = m.Leaving
 		}
 	case 8:
-		if !p.up && !p.gone && m != nil && w.leader != nil && w.safe(p) {
+		if !p.up && !p.removed && m != nil && w.leader != nil && w.canLoseLog(p) {
 			if e, err := w.s.NewRemove(p.m.ID, nil, w.now); err == nil {
 				if first := w.s.Prerequisite(e, w.view()); first != nil {
 					w.apply(first)
 				}
 				w.apply(e)
-				if p.gone = w.rng.IntN(2) == 0; !p.gone { // it comes back, with data that was given up
+				if p.removed = w.rng.IntN(2) == 0; !p.removed { // it comes back, with data that was given up
 					p.m.RaftID++
 				}
 			}
@@ -385,12 +385,12 @@ func (w *clusterWorld) happen() {
 
 // restart brings a process back, perhaps without its log.
 func (w *clusterWorld) restart(p *process) {
-	if w.rng.IntN(3) == 0 && w.safe(p) {
+	if w.rng.IntN(3) == 0 && w.canLoseLog(p) {
 		p.m.RaftID++
 	}
 	p.m.Incarnation++
 	p.up, p.since, p.m.Leaving = true, w.now, false
-	p.open, p.brought, p.partners, p.rests, p.sealed, p.handing = map[int]uint64{}, map[uint64]int{}, newPartners(), 0, map[int]uint64{}, nil
+	p.open, p.moved, p.replication, p.restartDeadline, p.sealed, p.switchoverTarget = map[int]uint64{}, map[uint64]int{}, newReplication(), 0, map[int]uint64{}, nil
 }
 
 var seeds = flag.Uint64("seeds", 30, "how many worlds TestClusterConverges has")
@@ -401,17 +401,17 @@ const quietFrom = 60_000
 // TestClusterConverges: whatever has happened, in the end shards are even, the right
 // number votes, and nothing is done any more.
 func TestClusterConverges(t *testing.T) {
-	acts, stored, taken, handed := 0, 0, 0, 0
+	acts, stored, failedOver, switchedOver := 0, 0, 0, 0
 	for seed := range *seeds {
 		w := newClusterWorld(t, seed)
 		for w.now < quietFrom {
-			w.turn()
+			w.tick()
 			if w.rng.IntN(20) == 0 {
-				w.happen()
+				w.randomEvent()
 			}
 		}
 		for _, p := range w.nodes {
-			if !p.up && !p.gone {
+			if !p.up && !p.removed {
 				w.restart(p)
 			}
 		}
@@ -419,33 +419,33 @@ func TestClusterConverges(t *testing.T) {
 			if w.now%10_000 == 0 && w.leader != nil {
 				w.control.Rebalance(w.now) // or moves for load would take minutes
 			}
-			w.turn()
+			w.tick()
 		}
-		acts, stored, taken, handed = acts+w.acts, stored+w.kept, taken+w.taken, handed+w.handed
-		w.acts = 0
+		acts, stored, failedOver, switchedOver = acts+w.actions, stored+w.fromDisk, failedOver+w.failedOver, switchedOver+w.switchedOver
+		w.actions = 0
 		for w.now < 230_000 {
-			w.turn()
+			w.tick()
 		}
 		if w.checkEnd(seed); t.Failed() {
 			return
 		}
 	}
-	if t.Logf("%d actions, %d shards with data from disks, %d taken over, %d handed over", acts, stored, taken, handed); acts == 0 || stored == 0 || taken == 0 || handed == 0 {
+	if t.Logf("%d actions, %d shards with data from disks, %d taken over, %d handed over", acts, stored, failedOver, switchedOver); acts == 0 || stored == 0 || failedOver == 0 || switchedOver == 0 {
 		t.Error("nothing was tested")
 	}
 }
 
 func (w *clusterWorld) checkEnd(seed uint64) {
 	t, least, most := w.t, MaxShards, 0
-	if w.acts > 0 {
-		t.Errorf("seed %d: %d actions when all should be quiet", seed, w.acts)
+	if w.actions > 0 {
+		t.Errorf("seed %d: %d actions when all should be quiet", seed, w.actions)
 	}
 	if w.leader == nil {
 		t.Fatalf("seed %d: no leader", seed)
 	}
-	members, keep := w.s.Members(), 0
+	members, dataNodes := w.s.Members(), 0
 	for i := range members {
-		keep += boolToInt(!members[i].Witness)
+		dataNodes += boolToInt(!members[i].Witness)
 	}
 	for i := range members {
 		m := &members[i]
@@ -457,12 +457,12 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		}
 		owned := w.s.ShardCount(m.Number)
 		least, most = min(least, owned), max(most, owned)
-		copies := 0
+		replicas := 0
 		for _, c := range m.InSync {
-			copies += boolToInt(c.Member != 0)
+			replicas += boolToInt(c.Member != 0)
 		}
-		if copies != min(w.s.ReplicationFactor(), keep)-1 {
-			t.Errorf("seed %d: member %d has %d copies", seed, m.Number, copies)
+		if replicas != min(w.s.ReplicationFactor(), dataNodes)-1 {
+			t.Errorf("seed %d: member %d has %d copies", seed, m.Number, replicas)
 		}
 	}
 	if most-least > 1 {
@@ -472,7 +472,7 @@ func (w *clusterWorld) checkEnd(seed uint64) {
 		if w.s.Assignment(i).MoveTarget != 0 {
 			t.Errorf("seed %d: shard %d still moves", seed, i)
 		}
-		if w.s.Assignment(i).UnderReplicated && w.s.ReplicationFactor() > 1 && keep > 1 {
+		if w.s.Assignment(i).UnderReplicated && w.s.ReplicationFactor() > 1 && dataNodes > 1 {
 			t.Errorf("seed %d: shard %d is in no copy", seed, i)
 		}
 	}

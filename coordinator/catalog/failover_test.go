@@ -8,7 +8,7 @@ import (
 )
 
 // copied makes the logs of members have copies: "ab ac bc" are those of a's at b and c, and b's at c.
-func copied(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
+func addReplicas(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 	t.Helper()
 	for pair := range strings.FieldsSeq(pairs) {
 		primary := s.ByID(id(pair[:1]))
@@ -23,7 +23,7 @@ func copied(t *testing.T, s *State, apply func(*Entry) Result, pairs string) {
 }
 
 // TestTakeOvers: who has a copy takes over from a member that is down, if it was heard just now and nothing is lost.
-func TestTakeOvers(t *testing.T) {
+func TestFailoverActions(t *testing.T) {
 	for _, c := range []struct {
 		name, copies, down, silent, want string
 		change                           func(s *State)
@@ -49,23 +49,23 @@ func TestTakeOvers(t *testing.T) {
 		{name: "the copy lacks a shard", copies: "ab", down: "a", change: func(s *State) { s.shards[1].UnderReplicated = true }},
 		{name: "a member without shards has promises", copies: "bc", down: "b", want: "3 takes over from 2, process 2"},
 	} {
-		s, apply := founded(t, 2, "a", "b", "c", "d")
-		copied(t, s, apply, c.copies)
+		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
+		addReplicas(t, s, apply, c.copies)
 		for _, who := range c.down {
 			apply(NewDown(s.ByID(id(string(who))), 0, nil, 1))
 		}
 		if c.change != nil {
 			c.change(s)
 		}
-		sign := func(m *Member) (HeartbeatInfo, bool) {
+		lastHeartbeat := func(m *Member) (HeartbeatInfo, bool) {
 			ago := int64(maxCandidateHeartbeatAge)
 			if strings.Contains(c.silent, m.ID[:1]) {
 				ago++
 			}
 			return HeartbeatInfo{Age: ago, MaxClusterVersion: ClusterVersion}, m.ID != id("d")
 		}
-		actions := failoverActions(s, View{LastHeartbeat: sign, At: 5})
-		if got := decided(s, actions); got != c.want {
+		actions := failoverActions(s, View{LastHeartbeat: lastHeartbeat, At: 5})
+		if got := formatActions(s, actions); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 		for _, a := range actions {
@@ -73,17 +73,17 @@ func TestTakeOvers(t *testing.T) {
 				t.Errorf("%s: %+v", c.name, r)
 			}
 		}
-		if again := failoverActions(s, View{LastHeartbeat: sign}); len(again) > 0 {
+		if again := failoverActions(s, View{LastHeartbeat: lastHeartbeat}); len(again) > 0 {
 			t.Errorf("%s: then %v", c.name, again)
 		}
 	}
 }
 
 // TestHeirEndsFirst: a takeover was proposed while its heir was lending its last shards. It is refused, as the heir may have ended.
-func TestHeirEndsFirst(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b", "c")
+func TestFailoverToStoppedMemberIsRefused(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	s.shards[1].Primary = 2
-	copied(t, s, apply, "ab bc")
+	addReplicas(t, s, apply, "ab bc")
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
 	late := failoverActions(s, View{})[0].(Propose).Entry
@@ -99,48 +99,48 @@ func TestHeirEndsFirst(t *testing.T) {
 }
 
 // TestForgetWhileHeirEnds: the copy at a member that stays takes over from one that is forgotten.
-func TestForgetWhileHeirEnds(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b", "c")
-	copied(t, s, apply, "ab ac bc")
+func TestRemoveSkipsStoppingReplica(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
+	addReplicas(t, s, apply, "ab ac bc")
 	apply(NewGracefulRestart(s.ByID(id("b")), false, 1))
 	apply(NewDown(s.ByID(id("a")), 0, nil, 1))
-	forget, err := s.NewRemove(id("a"), nil, 2)
+	remove, err := s.NewRemove(id("a"), nil, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := apply(s.Prerequisite(forget, View{})); r.Refused != Accepted || s.shards[0].Primary != 3 {
+	if r := apply(s.Prerequisite(remove, View{})); r.Refused != Accepted || s.shards[0].Primary != 3 {
 		t.Errorf("the takeover: %+v, and the shard is at %d", r, s.shards[0].Primary)
 	}
 }
 
 // TestSick: who reaches nobody is taken down if its copy is up, and a third member shows that it is not the copy's fault.
-func TestSick(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b", "c")
+func TestShouldFailOverIsolated(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	silent := ""
 	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, !strings.Contains(silent, m.ID[:1]) }}
-	sick := func() bool { return s.ShouldFailOverIsolated(s.ByID(id("a")), view) }
-	if sick() {
+	failsOver := func() bool { return s.ShouldFailOverIsolated(s.ByID(id("a")), view) }
+	if failsOver() {
 		t.Error("nobody could take over")
 	}
-	copied(t, s, apply, "ab")
-	if !sick() {
+	addReplicas(t, s, apply, "ab")
+	if !failsOver() {
 		t.Error("it may go on alone")
 	}
 	for _, silent = range []string{"b", "c"} {
-		if sick() {
+		if failsOver() {
 			t.Errorf("%s is silent, and a is taken down", silent)
 		}
 	}
 	silent = ""
 	s.shards[0].UnderReplicated = true
-	if sick() {
+	if failsOver() {
 		t.Error("a shard would be lost")
 	}
 }
 
 // TestWantedCopies: the setting is clamped to the supported range.
-func TestWantedCopies(t *testing.T) {
-	s, apply := founded(t, 1, "a")
+func TestReplicationFactor(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a")
 	for value, want := range map[string]int{"": topology.DefaultReplicationFactor, "0": 1, "-3": 1, "2": 2, "5": 5, "6": 5} {
 		apply(NewSettings("replication-factor", value))
 		if got := s.ReplicationFactor(); got != want {
@@ -151,11 +151,11 @@ func TestWantedCopies(t *testing.T) {
 
 // TestBareUntilCovered: a holder may have a shard only in its copy of the dead process, which it keeps while the shard is bare. So that
 // ends by the owner's word that all have it, not when the last copy becomes a holder.
-func TestBareUntilCovered(t *testing.T) {
-	s, apply := founded(t, 1, "a", "b", "c", "d")
-	copied(t, s, apply, "ab ac bc")
+func TestUnderReplicatedUntilMarked(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b", "c", "d")
+	addReplicas(t, s, apply, "ab ac bc")
 	apply(NewFailover(s.ByID(id("a")), s.ByID(id("b")), true, nil, 1))
-	copied(t, s, apply, "bd")
+	addReplicas(t, s, apply, "bd")
 	if a := s.Assignment(0); !a.UnderReplicated || !a.ReplicatedOn(s.ByID(id("c")).IncarnationID) || !a.ReplicatedOn(s.ByID(id("d")).IncarnationID) {
 		t.Fatalf("c and d are to be holders: %+v", a)
 	}
@@ -167,12 +167,12 @@ func TestBareUntilCovered(t *testing.T) {
 
 // TestHandedFirst: shards are handed over to a process that has died, while its next one asks to join. That must look for them on its disk, before
 // they begin empty, or an heir takes over that lacks them.
-func TestHandedFirst(t *testing.T) {
+func TestUnclaimedShards(t *testing.T) {
 	for _, found := range []topology.StoredShard{{Epoch: 2}, {}} {
-		s, apply := founded(t, 1, "a", "b", "c")
-		copied(t, s, apply, "ab bc")
+		s, apply := bootstrapped(t, 1, "a", "b", "c")
+		addReplicas(t, s, apply, "ab bc")
 		a, b := s.ByID(id("a")), s.ByID(id("b"))
-		join := NewJoin(someone("b", 2, 'b'), nil, 1)
+		join := NewJoin(testMember("b", 2, 'b'), nil, 1)
 		join.GetJoin().Ended = 1
 		RestartInfo{ReplicaLogs: []topology.IncarnationID{a.IncarnationID}}.AddTo(join)
 		apply(NewSwitchover(a, b.incarnationRef(), []topology.StoredShard{{Epoch: 1}}, false))

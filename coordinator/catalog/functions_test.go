@@ -17,7 +17,7 @@ func libraries(pairs ...string) (all []*troupev1.CatalogLibrary) {
 }
 
 func TestFunctionSwaps(t *testing.T) {
-	s, apply := founded(t, 1, "a")
+	s, apply := bootstrapped(t, 1, "a")
 	for _, c := range []struct {
 		what  string
 		e     *Entry

@@ -51,7 +51,7 @@ func TestLease(t *testing.T) {
 }
 
 // TestLeaseWaitsForTheNews: what a node does not know yet may be that others have its shards.
-func TestLeaseWaitsForTheNews(t *testing.T) {
+func TestLeaseWaitsForEpoch(t *testing.T) {
 	var l Lease
 	l.Applied(5)
 	l.Sent(1, 100)
@@ -71,8 +71,8 @@ func TestLeaseWaitsForTheNews(t *testing.T) {
 	}
 }
 
-func TestArbiter(t *testing.T) {
-	s, apply := founded(t, 1, "a", "b")
+func TestLeaseManager(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
 	var a LeaseManager
 	var loads Loads
 	tick := func(now int64, want string) []*Entry {
@@ -92,25 +92,25 @@ func TestArbiter(t *testing.T) {
 		}
 		return entries
 	}
-	beat := func(l string, incarnation uint64, now int64, want HeartbeatResponse) {
+	heartbeat := func(l string, incarnation uint64, now int64, want HeartbeatResponse) {
 		t.Helper()
 		if got := a.Heartbeat(s, id(l), incarnation, now); got != want {
 			t.Fatalf("at %d %s is answered %d, want %d", now, l, got, want)
 		}
 	}
 	tick(1, "")
-	beat("a", 1, 1, NoResponse)
+	heartbeat("a", 1, 1, NoResponse)
 	a.BecomeLeader(s, 4, 10)
 	lead := tick(10, "lead")
-	beat("a", 1, 11, NoResponse) // a Down of the last leader may still come
+	heartbeat("a", 1, 11, NoResponse) // a Down of the last leader may still come
 	tick(12, "")
 	tick(10+reproposeInterval, "lead")
 	apply(lead[0])
 	tick(1100, "")
-	beat("a", 1, 1100, Ack)
-	beat("e", 1, 1100, UnknownIncarnation)
-	beat("a", 2, 1100, UnknownIncarnation)
-	beat("b", 1, 1200, Ack)
+	heartbeat("a", 1, 1100, Ack)
+	heartbeat("e", 1, 1100, UnknownIncarnation)
+	heartbeat("a", 2, 1100, UnknownIncarnation)
+	heartbeat("b", 1, 1200, Ack)
 	loads.Report(s, id("a"), 1, []ShardLoad{{0, 7, 70, 0}, {5, 1, 1, 0}})
 	loads.Report(s, id("a"), 2, []ShardLoad{{0, 8, 70, 0}})
 	loads.Report(s, id("b"), 1, []ShardLoad{{0, 9, 70, 0}})
@@ -120,38 +120,38 @@ func TestArbiter(t *testing.T) {
 		t.Errorf("%v", down)
 	}
 	// Heard again, but the entry is on its way: nothing renews the lease.
-	beat("a", 1, 3601, NoResponse)
-	beat("b", 1, 3601, Ack)
+	heartbeat("a", 1, 3601, NoResponse)
+	heartbeat("b", 1, 3601, Ack)
 	tick(3602, "")
 	tick(3600+reproposeInterval, "down")
-	beat("a", 1, 4601, NoResponse)
+	heartbeat("a", 1, 4601, NoResponse)
 	apply(down[0])
-	beat("b", 1, 4700, Ack)
+	heartbeat("b", 1, 4700, Ack)
 	up := tick(4700, "up")
-	beat("a", 1, 4701, NoResponse)
+	heartbeat("a", 1, 4701, NoResponse)
 	tick(4702, "")
 	apply(up[0])
-	beat("a", 1, 4703, Ack)
+	heartbeat("a", 1, 4703, Ack)
 	// Another incarnation begins anew, whatever is under way of the old one.
-	beat("b", 1, 7300, Ack)
+	heartbeat("b", 1, 7300, Ack)
 	down = tick(4703+DownAfter+100, "down")
-	apply(again("a", 2, 'a', nil, 0))
+	apply(rejoinEntry("a", 2, 'a', nil, 0))
 	if r := apply(down[0]); r.Refused != StaleIncarnation {
 		t.Errorf("%+v", r)
 	}
-	beat("a", 2, 7304, Ack)
+	heartbeat("a", 2, 7304, Ack)
 	tick(7305, "")
 	// A newer leader.
 	apply(NewLead(5))
-	beat("a", 2, 7306, NoResponse)
+	heartbeat("a", 2, 7306, NoResponse)
 	tick(99999, "")
 	a.StepDown()
-	beat("a", 2, 7307, NoResponse)
+	heartbeat("a", 2, 7307, NoResponse)
 }
 
 // TestHeartbeatsLongAgoDoNotRaise: who is down and silent stays down.
-func TestHeartbeatsLongAgoDoNotRaise(t *testing.T) {
-	s, apply := founded(t, 1, "a")
+func TestOldHeartbeatsDoNotMarkUp(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a")
 	var a LeaseManager
 	apply(NewLead(1))
 	apply(NewDown(s.ByID(id("a")), 1, nil, 0))
@@ -186,16 +186,16 @@ type leaseWorld struct {
 }
 
 type leaseNode struct {
-	member  string
-	process uint64 // its incarnation
-	ended   bool
-	applied uint64 // the epoch that it follows
-	rate    float64
-	offset  int64
-	lease   Lease
-	seq     uint64
-	arbiter LeaseManager
-	silent  bool
+	member      string
+	incarnation uint64 // its incarnation
+	ended       bool
+	applied     uint64 // the epoch that it follows
+	rate        float64
+	offset      int64
+	lease       Lease
+	seq         uint64
+	leases      LeaseManager
+	silent      bool
 }
 
 func (n *leaseNode) clock(now int64) int64 { return n.offset + int64(float64(now)*n.rate) }
@@ -217,7 +217,7 @@ func (w *leaseWorld) propose(e *Entry) {
 
 // beat sends a heartbeat to the leader, who makes sure that it still leads before it
 // answers.
-func (w *leaseWorld) beat(i int) {
+func (w *leaseWorld) sendHeartbeat(i int) {
 	n, leader, term := w.nodes[i], w.leader, w.term
 	n.seq++
 	seq := n.seq
@@ -228,7 +228,7 @@ func (w *leaseWorld) beat(i int) {
 	leads := func() bool { return w.leader == leader && w.term == term }
 	w.after(func() { // comes
 		w.after(func() { // is still the leader
-			if l := w.nodes[leader]; leads() && l.arbiter.Heartbeat(w.s, n.member, n.process, l.clock(w.now)) == Ack {
+			if l := w.nodes[leader]; leads() && l.leases.Heartbeat(w.s, n.member, n.incarnation, l.clock(w.now)) == Ack {
 				epoch := w.s.Epoch()
 				w.after(func() { n.lease.Acked(seq, epoch) })
 			}
@@ -238,11 +238,11 @@ func (w *leaseWorld) beat(i int) {
 
 func (w *leaseWorld) elect(i int) {
 	if w.leader >= 0 {
-		w.nodes[w.leader].arbiter.StepDown()
+		w.nodes[w.leader].leases.StepDown()
 	}
 	w.leader = i
 	w.term++
-	w.nodes[i].arbiter.BecomeLeader(w.s, w.term, w.nodes[i].clock(w.now))
+	w.nodes[i].leases.BecomeLeader(w.s, w.term, w.nodes[i].clock(w.now))
 }
 
 func (w *leaseWorld) step() {
@@ -251,15 +251,15 @@ func (w *leaseWorld) step() {
 	}
 	delete(w.due, w.now)
 	if w.now%10 == 0 {
-		w.turn()
+		w.tick()
 	}
 	for _, n := range w.nodes {
 		if n.ended || !n.lease.Valid(n.clock(w.now)) {
 			continue
 		}
 		switch m := w.s.ByID(n.member); {
-		case m.Incarnation != n.process:
-			w.t.Fatalf("at %d process %d of %s serves, and process %d has its place", w.now, n.process, n.member[:1], m.Incarnation)
+		case m.Incarnation != n.incarnation:
+			w.t.Fatalf("at %d process %d of %s serves, and process %d has its place", w.now, n.incarnation, n.member[:1], m.Incarnation)
 		case m.State == topology.Down:
 			w.t.Fatalf("at %d %s is down and serves", w.now, n.member[:1])
 		case n.applied < m.livenessEpoch:
@@ -274,11 +274,11 @@ func (w *leaseWorld) step() {
 func (w *leaseWorld) restart(i int) {
 	old := w.nodes[i]
 	now := *old
-	now.process, now.lease, now.arbiter, now.silent, now.applied = old.process+1, Lease{}, LeaseManager{}, false, 0
+	now.incarnation, now.lease, now.leases, now.silent, now.applied = old.incarnation+1, Lease{}, LeaseManager{}, false, 0
 	w.nodes[i] = &now
-	join := NewJoin(someone(now.member[:1], now.process, uint64(now.member[0])), nil, w.now)
+	join := NewJoin(testMember(now.member[:1], now.incarnation, uint64(now.member[0])), nil, w.now)
 	if old.ended = w.rng.IntN(2) == 0; old.ended {
-		join.GetJoin().Ended = old.process * w.rng.Uint64N(2)
+		join.GetJoin().Ended = old.incarnation * w.rng.Uint64N(2)
 	} else {
 		w.nodes = append(w.nodes, old)
 	}
@@ -288,7 +288,7 @@ func (w *leaseWorld) restart(i int) {
 	w.joins[i] = join
 }
 
-func (w *leaseWorld) turn() {
+func (w *leaseWorld) tick() {
 	if !w.calm && w.rng.IntN(400) == 0 {
 		w.elect(w.rng.IntN(3))
 	}
@@ -296,7 +296,7 @@ func (w *leaseWorld) turn() {
 		w.restart(w.rng.IntN(3))
 	}
 	for i, join := range w.joins {
-		if w.now%500 == 0 && join != nil && w.s.ByID(w.nodes[i].member).Incarnation != w.nodes[i].process {
+		if w.now%500 == 0 && join != nil && w.s.ByID(w.nodes[i].member).Incarnation != w.nodes[i].incarnation {
 			w.propose(join)
 		}
 	}
@@ -308,7 +308,7 @@ func (w *leaseWorld) turn() {
 			n.silent = !n.silent
 		}
 		if w.now/10%(HeartbeatInterval/10) == int64(i) {
-			w.beat(i)
+			w.sendHeartbeat(i)
 		}
 		epoch := w.s.Epoch()
 		w.after(func() { // it follows, late
@@ -317,7 +317,7 @@ func (w *leaseWorld) turn() {
 		})
 	}
 	if l := w.nodes[w.leader]; w.rng.IntN(5) == 0 {
-		for _, e := range l.arbiter.Tick(w.s, nil, l.clock(w.now), 0) {
+		for _, e := range l.leases.Tick(w.s, nil, l.clock(w.now), 0) {
 			w.propose(e)
 			if e.GetDown() != nil && !w.calm && w.rng.IntN(3) == 0 { // the next leader may hear of who is down by this one
 				w.elect(w.rng.IntN(3))
@@ -328,15 +328,15 @@ func (w *leaseWorld) turn() {
 }
 
 // TestNobodyIsDownAndServes in any order of events, and all are up in the end.
-func TestNobodyIsDownAndServes(t *testing.T) {
+func TestDownNodeNeverServes(t *testing.T) {
 	downs := 0
 	for seed := range uint64(150) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		s, _ := founded(t, 3, "a", "b", "c")
+		s, _ := bootstrapped(t, 3, "a", "b", "c")
 		w := &leaseWorld{t: t, rng: rng, s: s, leader: -1, due: map[int64][]func(){}}
 		for _, l := range []string{"a", "b", "c"} {
 			rate := 0.9 + 0.2*rng.Float64() // 1.1/0.9 < DownAfter/LeaseTime
-			w.nodes = append(w.nodes, &leaseNode{member: id(l), process: 1, rate: rate, offset: rng.Int64N(1e6)})
+			w.nodes = append(w.nodes, &leaseNode{member: id(l), incarnation: 1, rate: rate, offset: rng.Int64N(1e6)})
 		}
 		w.elect(0)
 		for w.now < 40_000 {

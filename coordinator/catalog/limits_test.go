@@ -13,7 +13,7 @@ import (
 
 // TestTheFullestCatalogFits: what a replica can be given and can send is enough for
 // all that the catalog may come to hold.
-func TestTheFullestCatalogFits(t *testing.T) {
+func TestLargestCatalogFits(t *testing.T) {
 	if MaxEntry > consensus.MaxProposal || MaxSnapshot > consensus.MaxSnapshot {
 		t.Fatalf("entries of %d, snapshots of %d, where a replica takes %d and %d",
 			MaxEntry, MaxSnapshot, consensus.MaxProposal, consensus.MaxSnapshot)
@@ -23,9 +23,9 @@ func TestTheFullestCatalogFits(t *testing.T) {
 		applied: math.MaxUint64, epoch: math.MaxUint64, term: math.MaxUint64, clusterID: long(40), clusterName: long(MaxText),
 		sharedConfig: sharedConfig{settingsEpoch: math.MaxUint64, scriptsEpoch: math.MaxUint64, flushEpoch: math.MaxUint64}, paused: true, clusterVersion: ClusterVersion,
 	}
-	copies := [topology.MaxReplicationFactor - 1]topology.Replica{}
-	for i := range copies {
-		copies[i] = topology.Replica{Member: MaxMembers, IncarnationID: topology.MaxIncarnationID}
+	replicas := [topology.MaxReplicationFactor - 1]topology.Replica{}
+	for i := range replicas {
+		replicas[i] = topology.Replica{Member: MaxMembers, IncarnationID: topology.MaxIncarnationID}
 	}
 	for n := range MaxMembers {
 		s.members = append(s.members, Member{
@@ -37,7 +37,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 				Endpoints: topology.Endpoints{ClusterModePort: 65535, Announced: topology.Announced{
 					IP: long(MaxText), Hostname: long(MaxHost), ClientPort: 65535, ClusterModePort: 65535, TLSPort: 65535,
 				}},
-				Status: topology.Status{State: topology.Down, Since: math.MaxInt64}, InSync: copies,
+				Status: topology.Status{State: topology.Down, Since: math.MaxInt64}, InSync: replicas,
 			},
 		})
 	}
@@ -47,7 +47,7 @@ func TestTheFullestCatalogFits(t *testing.T) {
 			LostAt: math.MaxInt64, LostKeys: math.MaxInt64, SinceEpoch: math.MaxUint64, SourceMoveID: math.MaxUint64, PromotedFrom: topology.MaxIncarnationID, UnderReplicated: true,
 		}})
 	}
-	bare := len(s.Snapshot())
+	base := len(s.Snapshot())
 	for i := range MaxSettings {
 		name := fmt.Sprint(i)
 		s.settings = append(s.settings, setting{name, long(MaxSettingBytes/MaxSettings - len(name))})
@@ -58,14 +58,14 @@ func TestTheFullestCatalogFits(t *testing.T) {
 	}
 	s.functions = &Functions{Swaps: slices.Repeat([]uint64{math.MaxUint64}, maxRememberedSwaps), Libraries: libraries("a", long(MaxLibraryBytes))}
 	full := len(s.Snapshot())
-	t.Logf("the fullest catalog has %d bytes, %d without settings and scripts", full, bare)
+	t.Logf("the fullest catalog has %d bytes, %d without settings and scripts", full, base)
 	if full > MaxSnapshot {
 		t.Errorf("a snapshot of %d bytes", full)
 	}
 }
 
 func TestSettingsAreBoundedTogether(t *testing.T) {
-	s, apply := founded(t, 1, "a")
+	s, apply := bootstrapped(t, 1, "a")
 	half := strings.Repeat("x", MaxSettingValue-2)
 	for _, c := range []struct {
 		want Refusal
@@ -87,7 +87,7 @@ func TestSettingsAreBoundedTogether(t *testing.T) {
 }
 
 func TestSettingsSwap(t *testing.T) {
-	_, apply := founded(t, 1, "a")
+	_, apply := bootstrapped(t, 1, "a")
 	swap := func(before, after string) *Entry {
 		return NewSettingsSwap([]string{UsersSetting, before}, []string{UsersSetting, after})
 	}

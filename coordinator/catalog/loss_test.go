@@ -16,8 +16,8 @@ func dropRetained(s *State, apply func(*Entry) Result) {
 
 // TestStaleReplicaPromotion checks that a stale replica is promoted only when the primary's data is declared lost.
 func TestStaleReplicaPromotion(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b", "c")
-	copied(t, s, apply, "ab")
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
+	addReplicas(t, s, apply, "ab")
 	delayed := NewFailover(s.ByID(id("a")), s.ByID(id("b")), false, nil, 1)
 	dropRetained(s, apply)
 	dropRetained(s, apply)
@@ -29,7 +29,7 @@ func TestStaleReplicaPromotion(t *testing.T) {
 	if err := restored.Restore(s.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
-	join := NewJoin(someone("a", 2, 200), nil, 2)
+	join := NewJoin(testMember("a", 2, 200), nil, 2)
 	if r := apply(join); r.Refused != FailoverPending {
 		t.Fatalf("the primary has restarted with empty shards: %+v", r)
 	}
@@ -44,19 +44,19 @@ func TestStaleReplicaPromotion(t *testing.T) {
 }
 
 func TestStaleReplicaIsReleasedOnceReplaced(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b", "c")
-	copied(t, s, apply, "ab")
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
+	addReplicas(t, s, apply, "ab")
 	dropRetained(s, apply)
-	if copied(t, s, apply, "ac"); s.ByID(id("a")).Stale != (replicaSet{}) {
+	if addReplicas(t, s, apply, "ac"); s.ByID(id("a")).Stale != (replicaSet{}) {
 		t.Error("the stale replica is kept although the primary is fully replicated")
 	}
 }
 
 func TestAcknowledgementLeavesLaterLosses(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b")
+	s, apply := bootstrapped(t, 2, "a", "b")
 	for incarnation := uint64(2); incarnation <= 3; incarnation++ {
 		apply(NewDown(s.ByID(id("a")), 0, nil, 1))
-		apply(NewJoin(someone("a", incarnation, 200+incarnation), nil, 2))
+		apply(NewJoin(testMember("a", incarnation, 200+incarnation), nil, 2))
 	}
 	if apply(NewAcknowledgeLoss(1)); len(s.losses) != 1 || s.losses[0].ID != 2 {
 		t.Errorf("losses %+v", s.losses)

@@ -3,7 +3,7 @@ package catalog
 import "testing"
 
 // slopes is a controller whose members tell of loads.
-type slopes struct {
+type balanceTest struct {
 	t       *testing.T
 	s       *State
 	apply   func(*Entry) Result
@@ -13,27 +13,27 @@ type slopes struct {
 }
 
 // uneven returns one with four shards: 0 and 1 are b's, 2 and 3 are a's.
-func uneven(t *testing.T) *slopes {
-	s, apply := founded(t, 4, "a", "b")
+func newBalanceTest(t *testing.T) *balanceTest {
+	s, apply := bootstrapped(t, 4, "a", "b")
 	for i := range 2 {
 		apply(NewMoveBegin(i, 1, id("b")))
 		apply(NewMoveCommit(i, s.Assignment(i).MoveID))
 	}
-	return &slopes{t: t, s: s, apply: apply, control: NewController(0), raft: group("a", "a-b")}
+	return &balanceTest{t: t, s: s, apply: apply, control: NewController(0), raft: group("a", "a-b")}
 }
 
 // report lets the owners tell, in MiB.
-func (r *slopes) report(of ...int64) {
+func (r *balanceTest) report(of ...int64) {
 	for i, n := range of {
 		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1, []ShardLoad{{i, n, n << 20 / LoadUnit, 0}})
 	}
 }
 
 // at looks, and carries out what is decided.
-func (r *slopes) at(now int64, want string) {
+func (r *balanceTest) at(now int64, want string) {
 	r.t.Helper()
 	actions := r.control.Decide(r.s, View{Now: now, Raft: r.raft, Loads: &r.loads})
-	if got := decided(r.s, actions); got != want {
+	if got := formatActions(r.s, actions); got != want {
 		r.t.Fatalf("at %d: %s\nwant %s", now, got, want)
 	}
 	for _, a := range actions {
@@ -42,15 +42,15 @@ func (r *slopes) at(now int64, want string) {
 }
 
 // quiet looks ten times a second, and nothing is to be done.
-func (r *slopes) quiet(from, before int64) {
+func (r *balanceTest) quiet(from, before int64) {
 	r.t.Helper()
 	for ; from < before; from += 100 {
 		r.at(from, "")
 	}
 }
 
-func TestMovesForLoadArePairsAndRare(t *testing.T) {
-	r := uneven(t)
+func TestLoadMovesArePairedAndRateLimited(t *testing.T) {
+	r := newBalanceTest(t)
 	r.report(100, 100, 900, 900)
 	r.at(0, "")
 	r.at(sizeImbalanceTime, "move shard 2 of epoch 1 from 1 to 2: load; move shard 0 of epoch 2 from 2 to 1: load")
@@ -67,9 +67,9 @@ func TestMovesForLoadArePairsAndRare(t *testing.T) {
 
 // The loads of a benchmark that deletes all and writes it again are of different
 // moments: they look uneven, again and again, and that is nothing to move shards for.
-func TestMovesForLoadWaitUntilItLasts(t *testing.T) {
+func TestLoadMovesRequireSustainedImbalance(t *testing.T) {
 	const moves = "move shard 2 of epoch 1 from 1 to 2: load; move shard 0 of epoch 2 from 2 to 1: load"
-	r := uneven(t)
+	r := newBalanceTest(t)
 	now := int64(0)
 	for ; now < 100_000; now += 1000 {
 		switch now / 1000 % 4 {
@@ -96,14 +96,14 @@ func TestMovesForLoadWaitUntilItLasts(t *testing.T) {
 }
 
 // Who asks for it need not wait, if it is uneven when it is looked at next.
-func TestRebalanceTakesASlopeAsItIs(t *testing.T) {
-	r := uneven(t)
+func TestRebalanceSkipsImbalanceDelay(t *testing.T) {
+	r := newBalanceTest(t)
 	r.report(100, 100, 900, 900)
 	r.at(0, "")
 	r.control.Rebalance(1)
 	r.at(1, "move shard 2 of epoch 1 from 1 to 2: load; move shard 0 of epoch 2 from 2 to 1: load")
 
-	r = uneven(t)
+	r = newBalanceTest(t)
 	r.report(500, 500, 500, 500)
 	r.at(0, "")
 	r.control.Rebalance(1)
@@ -112,8 +112,8 @@ func TestRebalanceTakesASlopeAsItIs(t *testing.T) {
 	r.quiet(2, 2+sizeImbalanceTime)
 }
 
-func TestSmallSlopeIsLeft(t *testing.T) {
-	r := uneven(t)
+func TestSmallImbalanceIsTolerated(t *testing.T) {
+	r := newBalanceTest(t)
 	r.report(1, 1, 33, 33) // 64 MiB, nearly twice the mean
 	r.quiet(0, 2*loadMoveInterval)
 	r.report(1, 1, 33, 34)
@@ -122,47 +122,47 @@ func TestSmallSlopeIsLeft(t *testing.T) {
 }
 
 // work lets the owners tell of shards of one size that run so many thousand commands a second.
-func (r *slopes) work(of ...int64) {
+func (r *balanceTest) reportOps(of ...int64) {
 	for i, n := range of {
 		r.loads.Report(r.s, r.s.ByNumber(r.s.Assignment(i).Primary).ID, 1, []ShardLoad{{Shard: i, Load: 500, OpsPerSec: 1000 * n}})
 	}
 }
 
-func TestMovesForCommands(t *testing.T) {
-	r := uneven(t)
-	r.work(1, 1, 50, 50)
+func TestMovesForCommandRate(t *testing.T) {
+	r := newBalanceTest(t)
+	r.reportOps(1, 1, 50, 50)
 	r.quiet(0, opsImbalanceTime)
 	r.at(opsImbalanceTime, "move shard 2 of epoch 1 from 1 to 2: busy; move shard 0 of epoch 2 from 2 to 1: busy")
 
 	for _, work := range [][]int64{{1, 1, 1, 500}, {0, 0, 9, 9}, {450, 450, 500, 500}} { // one hot shard; little to do; nearly even
-		r = uneven(t)
-		r.work(work...)
+		r = newBalanceTest(t)
+		r.reportOps(work...)
 		r.quiet(0, 2*loadMoveInterval)
 	}
-	r = uneven(t)
+	r = newBalanceTest(t)
 	r.apply(NewSettings("rebalance-min-ops", "0"))
-	r.work(1, 1, 50, 50)
+	r.reportOps(1, 1, 50, 50)
 	r.quiet(0, 2*loadMoveInterval)
 }
 
 // A shard has the copies of its owner. So it does not move to a member that is still waiting for its own, unless they do not come.
-func TestMovesWaitForCopies(t *testing.T) {
+func TestMovesWaitForReplicas(t *testing.T) {
 	const move = "move shard 0 of epoch 1 from 1 to 2: evacuate"
-	for _, come := range []bool{true, false} {
-		s, apply := founded(t, 1, "a", "b", "c")
-		copied(t, s, apply, "ab")
+	for _, replicaAdded := range []bool{true, false} {
+		s, apply := bootstrapped(t, 1, "a", "b", "c")
+		addReplicas(t, s, apply, "ab")
 		apply(NewLeaving(id("a"), 1))
 		control, now := NewController(0), int64(ReplicaWaitTimeout-1)
-		if got := decided(s, control.beginMoves(s, View{Now: now})); got != "" {
+		if got := formatActions(s, control.beginMoves(s, View{Now: now})); got != "" {
 			t.Fatal("b has no copy:", got)
 		}
-		if come {
-			copied(t, s, apply, "bc")
+		if replicaAdded {
+			addReplicas(t, s, apply, "bc")
 		} else {
 			now++
 		}
-		if got := decided(s, control.beginMoves(s, View{Now: now})); got != move {
-			t.Errorf("its copy comes: %v; %q, want %q", come, got, move)
+		if got := formatActions(s, control.beginMoves(s, View{Now: now})); got != move {
+			t.Errorf("its copy comes: %v; %q, want %q", replicaAdded, got, move)
 		}
 	}
 }

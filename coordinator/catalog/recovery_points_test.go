@@ -8,10 +8,10 @@ import (
 )
 
 // TestHeirOfAnHeir: who has the logs of a dead member and of its heir takes over from both, and nobody else does.
-func TestHeirOfAnHeir(t *testing.T) {
+func TestConsecutiveFailovers(t *testing.T) {
 	for _, dropped := range []bool{false, true} {
-		s, apply := founded(t, 2, "a", "b", "c", "d")
-		copied(t, s, apply, "ac ab bd bc")
+		s, apply := bootstrapped(t, 2, "a", "b", "c", "d")
+		addReplicas(t, s, apply, "ac ab bd bc")
 		a, b, c := s.ByID(id("a")), s.ByID(id("b")), s.ByID(id("c"))
 		if promoted, _ := s.PromotionCandidate(a, nil); promoted != b {
 			t.Fatalf("the heir is %d", promoted.Number)
@@ -30,9 +30,9 @@ func TestHeirOfAnHeir(t *testing.T) {
 }
 
 // marked returns a cluster of three with a mark, whose members are down but for these.
-func marked(t *testing.T, up string) (*State, func(*Entry) Result) {
-	s, apply := founded(t, 2, "a", "b", "c")
-	copied(t, s, apply, "ab")
+func withRecoveryPoint(t *testing.T, up string) (*State, func(*Entry) Result) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
+	addReplicas(t, s, apply, "ab")
 	m := s.LastRecoveryPoint()
 	m.Positions = []LogPosition{{1, 100, 7}, {2, 200, 7}, {3, 300, 7}}
 	if first, twice := apply(NewRecoveryPoint(m)), apply(NewRecoveryPoint(m)); first.Err() != nil || first.Changed || twice.Refused != StaleEpoch {
@@ -47,13 +47,13 @@ func marked(t *testing.T, up string) (*State, func(*Entry) Result) {
 }
 
 func restart(who string, r RestartInfo) *Entry {
-	e := NewJoin(someone(who, 2, uint64(who[0])), nil, 2)
+	e := NewJoin(testMember(who, 2, uint64(who[0])), nil, 2)
 	r.AddTo(e)
 	return e
 }
 
 // TestWhenLogsAreCut: only if no member may have gone on, and the end of a log may be lost.
-func TestWhenLogsAreCut(t *testing.T) {
+func TestWhenLogsAreTruncated(t *testing.T) {
 	for _, c := range []struct {
 		name, up, heard string
 		RestartInfo
@@ -66,7 +66,7 @@ func TestWhenLogsAreCut(t *testing.T) {
 		{name: "another one is silent", up: "c", RestartInfo: RestartInfo{BootID: 8}, waits: true},
 		{name: "a shard has moved since", RestartInfo: RestartInfo{BootID: 8}, moved: true},
 	} {
-		s, _ := marked(t, c.up)
+		s, _ := withRecoveryPoint(t, c.up)
 		if c.moved {
 			s.shards[0].Epoch++
 		}
@@ -78,8 +78,8 @@ func TestWhenLogsAreCut(t *testing.T) {
 }
 
 // TestRewind: nobody joins, is up again or is taken over with more than the mark has.
-func TestRewind(t *testing.T) {
-	s, apply := marked(t, "")
+func TestTruncate(t *testing.T) {
+	s, apply := withRecoveryPoint(t, "")
 	apply(s.newTruncate())
 	if r := apply(restart("b", RestartInfo{})); r.Refused != TruncationRequired || r.Move != 200 {
 		t.Errorf("%+v", r)
@@ -93,8 +93,8 @@ func TestRewind(t *testing.T) {
 	if err := s.Restore(s.Snapshot()); err != nil || s.ByID(id("c")).DiskReplica != 0 || len(failoverActions(s, View{})) > 0 {
 		t.Fatal("a copy counts that was not in sync, or takes over unasked: ", err)
 	}
-	forget, _ := s.NewRemove(id("a"), nil, 3)
-	apply(s.Prerequisite(forget, View{}))
+	remove, _ := s.NewRemove(id("a"), nil, 3)
+	apply(s.Prerequisite(remove, View{}))
 	if a := s.Assignment(0); a.Primary != 2 || a.LostAt != 0 || s.previous[0].TruncateAt != 100 {
 		t.Errorf("%+v, %+v", a, s.previous)
 	}

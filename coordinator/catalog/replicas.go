@@ -271,14 +271,14 @@ func (s *State) candidateBeforeJoin(m *Member, e *troupev1.CatalogJoin, eligible
 // Before returns the entry that is to be carried out before a NewJoin or a NewForget, nil: there is none. With that a copy
 // takes over what the member's process has. The copy must be at a member that is fit.
 func (s *State) Prerequisite(e *Entry, v View) *Entry {
-	join, forget := e.GetJoin(), e.GetRemove()
-	m := s.ByID(string(join.GetMember().GetId()) + string(forget.GetId()))
+	join, remove := e.GetJoin(), e.GetRemove()
+	m := s.ByID(string(join.GetMember().GetId()) + string(remove.GetId()))
 	if m == nil || m.Incarnation == join.GetMember().GetIncarnation() || m.Incarnation == 0 || s.hasUnclaimedShards(m, join) {
 		return nil
 	}
 	ended := join != nil && join.GetEnded() == m.Incarnation
 	promoted := s.candidateBeforeJoin(m, join, v.promotionFilter(s, m))
-	if forget != nil {
+	if remove != nil {
 		promoted = s.lastResortCandidate(m, v.responsive)
 	} else if promoted == nil {
 		promoted = s.staleCandidateBeforeJoin(m, join, v.responsive)

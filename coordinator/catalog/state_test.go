@@ -30,12 +30,12 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	keys := []KeyCount{{shard, int64(rapid.IntRange(0, 9).Draw(t, "keys"))}}
 	at := int64(rapid.IntRange(0, 1000).Draw(t, "at"))
 	if s.Shards() > 0 && rapid.Bool().Draw(t, "of copies") {
-		return randomCopyEntry(t, s, who)
+		return randomReplicationEntry(t, s, who)
 	}
 	switch rapid.IntRange(0, 15).Draw(t, "kind") {
 	case 0, 1:
 		l := rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "joins")
-		join := again(l, uint64(rapid.IntRange(1, 12).Draw(t, "incarnation")), uint64(l[0])+
+		join := rejoinEntry(l, uint64(rapid.IntRange(1, 12).Draw(t, "incarnation")), uint64(l[0])+
 			uint64(rapid.IntRange(0, 1).Draw(t, "raft")), keys, at)
 		join.GetJoin().Member.DiskId = uint64(rapid.IntRange(0, 9).Draw(t, "disk") / 8)
 		if rapid.Bool().Draw(t, "has kept data") {
@@ -68,12 +68,12 @@ func randomEntry(t *rapid.T, s *State) *Entry {
 	}
 	return rapid.SampledFrom([]*Entry{
 		NewSettings("a", "1", "b", "2"), NewSettings("a", "2"), NewScriptLoad([]byte("x")), NewScriptLoad([]byte("y")),
-		NewScriptFlush(), NewBalance(true), NewBalance(false), NewBootstrap(id("c"), "c", 4, someone("a", 1, 1), 0),
+		NewScriptFlush(), NewBalance(true), NewBalance(false), NewBootstrap(id("c"), "c", 4, testMember("a", 1, 1), 0),
 	}).Draw(t, "value")
 }
 
 // randomCopyEntry draws an entry about the copies of a member's log.
-func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
+func randomReplicationEntry(t *rapid.T, s *State, who *Member) *Entry {
 	other := s.ByID(id(rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "other")))
 	if other == nil {
 		other = &s.Members()[0]
@@ -110,19 +110,19 @@ func randomCopyEntry(t *rapid.T, s *State, who *Member) *Entry {
 // TestAnyEntriesKeepTheCatalogWhole: one owner a shard, epochs never go back, what is
 // refused changes nothing, and replicas are equal, those too that were restored from
 // a snapshot or apply something twice.
-func TestAnyEntriesKeepTheCatalogWhole(t *testing.T) {
+func TestRandomEntriesPreserveInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, replica := New(), New()
 		apply := func(index uint64, e *Entry) Result {
 			before := s.Snapshot()
-			epochs, primaries := placesOf(s)
+			epochs, primaries := epochsAndPrimaries(s)
 			data := e.Encode()
 			r := s.Apply(index, data)
 			if err := s.check(); err != nil {
 				t.Fatalf("%v: %v", e, err)
 			}
 			checkStep(t, s, before, r)
-			checkPlaces(t, s, epochs, primaries)
+			checkEpochs(t, s, epochs, primaries)
 			if rapid.IntRange(0, 9).Draw(t, "restart") == 0 {
 				restored := New()
 				if err := restored.Restore(replica.Snapshot()); err != nil {
@@ -144,7 +144,7 @@ func TestAnyEntriesKeepTheCatalogWhole(t *testing.T) {
 			}
 			return r
 		}
-		apply(3, NewBootstrap(id("c"), "c", 4, someone("a", 1, 'a'), 1))
+		apply(3, NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1))
 		index := uint64(3)
 		for range rapid.IntRange(1, 60).Draw(t, "entries") {
 			index += uint64(rapid.IntRange(1, 3).Draw(t, "gap"))
@@ -171,7 +171,7 @@ func checkStep(t *rapid.T, s *State, before []byte, r Result) {
 	}
 }
 
-func placesOf(s *State) (epochs []uint64, primaries []string) {
+func epochsAndPrimaries(s *State) (epochs []uint64, primaries []string) {
 	for i := range s.Shards() {
 		p := s.Assignment(i)
 		epochs = append(epochs, p.Epoch)
@@ -182,8 +182,8 @@ func placesOf(s *State) (epochs []uint64, primaries []string) {
 }
 
 // checkPlaces: an epoch never goes back, and is of one process only.
-func checkPlaces(t *rapid.T, s *State, epochs []uint64, primaries []string) {
-	now, have := placesOf(s)
+func checkEpochs(t *rapid.T, s *State, epochs []uint64, primaries []string) {
+	now, have := epochsAndPrimaries(s)
 	for i := range epochs {
 		if now[i] < epochs[i] {
 			t.Fatalf("shard %d: epoch %d after %d", i, now[i], epochs[i])
@@ -195,7 +195,7 @@ func checkPlaces(t *rapid.T, s *State, epochs []uint64, primaries []string) {
 }
 
 // founded returns a catalog with these members.
-func founded(t *testing.T, shards int, letters ...string) (s *State, apply func(*Entry) Result) {
+func bootstrapped(t *testing.T, shards int, letters ...string) (s *State, apply func(*Entry) Result) {
 	t.Helper()
 	s = New()
 	apply = func(e *Entry) Result {
@@ -205,24 +205,24 @@ func founded(t *testing.T, shards int, letters ...string) (s *State, apply func(
 		}
 		return r
 	}
-	apply(NewBootstrap(id("c"), "the cluster", shards, someone(letters[0], 1, uint64(letters[0][0])), 1))
+	apply(NewBootstrap(id("c"), "the cluster", shards, testMember(letters[0], 1, uint64(letters[0][0])), 1))
 	for _, l := range letters[1:] {
-		if err := apply(NewJoin(someone(l, 1, uint64(l[0])), nil, 1)).Err(); err != nil {
+		if err := apply(NewJoin(testMember(l, 1, uint64(l[0])), nil, 1)).Err(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return s, apply
 }
 
-func TestDirectory(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b", "c")
+func TestTopology(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b", "c")
 	apply(NewLead(7))
 	move := apply(NewMoveBegin(1, 1, id("b"))).Move
 	apply(NewDown(s.ByID(id("c")), 7, nil, 30))
 	slots := topology.EvenSlots(2)
 	got := s.Topology(slots, id("b"), 'a', []uint64{'c', 'a', 99})
 	member := func(n topology.MemberNumber, l string) topology.Member {
-		m := someone(l, 1, 0).Member
+		m := testMember(l, 1, 0).Member
 		m.Number, m.IncarnationID, m.Since = n, topology.IncarnationID(n), 1
 		return m
 	}
@@ -244,7 +244,7 @@ func TestDirectory(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	s, apply := founded(t, 1, "a")
+	s, apply := bootstrapped(t, 1, "a")
 	refused := func(want Refusal, e *Entry) {
 		t.Helper()
 		if got := apply(e).Refused; got != want {
@@ -257,7 +257,7 @@ func TestLimits(t *testing.T) {
 	refused(Malformed, NewSettings("", ""))
 	refused(TooLarge, NewScriptLoad(make([]byte, MaxScript+1)))
 	refused(TooLarge, NewScriptLoad(make([]byte, MaxEntry)))
-	named := someone("b", 1, 9)
+	named := testMember("b", 1, 9)
 	named.Name = long(MaxText + 1)
 	refused(Malformed, NewJoin(named, nil, 0))
 	named.Name, named.Host = "", long(MaxHost+1)
@@ -280,11 +280,11 @@ func TestLimits(t *testing.T) {
 	refused(TooManyScripts, NewScriptLoad([]byte("one more")))
 
 	for n := range MaxMembers - 1 {
-		m := someone("b", 1, uint64(1000+n))
+		m := testMember("b", 1, uint64(1000+n))
 		m.ID, m.Name = fmt.Sprintf("%040x", n), fmt.Sprintf("%0*d", MaxText, n)
 		refused(Accepted, NewJoin(m, nil, 0))
 	}
-	refused(TooManyMembers, NewJoin(someone("d", 1, 9), nil, 0))
+	refused(TooManyMembers, NewJoin(testMember("d", 1, 9), nil, 0))
 	if b := s.Snapshot(); len(b) > MaxSnapshot {
 		t.Errorf("a snapshot of %d bytes", len(b))
 	}
@@ -295,11 +295,11 @@ func TestLimits(t *testing.T) {
 
 // TestProcessesHaveNumbersOfTheirOwn, over starts, forgotten members and snapshots, until
 // all have been used.
-func TestProcessesHaveNumbersOfTheirOwn(t *testing.T) {
-	s, apply := founded(t, 1, "a", "b")
+func TestIncarnationIDsAreUnique(t *testing.T) {
+	s, apply := bootstrapped(t, 1, "a", "b")
 	last := s.ByID(id("b")).IncarnationID
 	for n := uint64(2); n < 9; n++ {
-		apply(again("b", n, 'b', nil, 0))
+		apply(rejoinEntry("b", n, 'b', nil, 0))
 		b := s.ByID(id("b"))
 		if b.IncarnationID != last+1 {
 			t.Fatalf("process %d after %d", b.IncarnationID, last)
@@ -314,41 +314,41 @@ func TestProcessesHaveNumbersOfTheirOwn(t *testing.T) {
 		}
 	}
 	s.lastIncarnationID = topology.MaxIncarnationID
-	apply(again("b", 9, 'b', nil, 0))
+	apply(rejoinEntry("b", 9, 'b', nil, 0))
 	if p := s.ByID(id("b")).IncarnationID; p != 2 { // 1 is a's
 		t.Errorf("process %d", p)
 	}
 }
 
 // again is how a member joins whose last process, the one before this, has ended.
-func again(letter string, incarnation, raftID uint64, keys []KeyCount, at int64) *Entry {
-	join := NewJoin(someone(letter, incarnation, raftID), keys, at)
+func rejoinEntry(letter string, incarnation, raftID uint64, keys []KeyCount, at int64) *Entry {
+	join := NewJoin(testMember(letter, incarnation, raftID), keys, at)
 	join.GetJoin().Ended = incarnation - 1
 	return join
 }
 
 // TestPastIncarnationsAreBounded: the eight latest are remembered.
 func TestPastIncarnationsAreBounded(t *testing.T) {
-	_, apply := founded(t, 1, "a")
+	_, apply := bootstrapped(t, 1, "a")
 	for n := uint64(2); n < 12; n++ {
-		if r := apply(again("a", n, 'a', nil, 0)); !r.Changed {
+		if r := apply(rejoinEntry("a", n, 'a', nil, 0)); !r.Changed {
 			t.Fatalf("incarnation %d: %+v", n, r)
 		}
 	}
 	for n := uint64(3); n < 11; n++ {
-		if r := apply(NewJoin(someone("a", n, 'a'), nil, 0)); r.Refused != StaleIncarnation {
+		if r := apply(NewJoin(testMember("a", n, 'a'), nil, 0)); r.Refused != StaleIncarnation {
 			t.Errorf("incarnation %d: %+v", n, r)
 		}
 	}
 }
 
 // TestRestoreRefusesWhatIsNoState, and is left as it was.
-func TestRestoreRefusesWhatIsNoState(t *testing.T) {
-	s, apply := founded(t, 2, "a", "b")
+func TestRestoreRejectsInvalidState(t *testing.T) {
+	s, apply := bootstrapped(t, 2, "a", "b")
 	apply(NewMoveBegin(0, 1, id("b")))
 	apply(NewSettings("a", "1", "b", "2"))
 	complete := s.Snapshot()
-	for name, spoil := range map[string]func(e *troupev1.CatalogSnapshot){
+	for name, corrupt := range map[string]func(e *troupev1.CatalogSnapshot){
 		"no owner":         func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 9 },
 		"owner too great":  func(e *troupev1.CatalogSnapshot) { e.Shards[0].Primary = 1<<16 + 1 },
 		"no epoch":         func(e *troupev1.CatalogSnapshot) { e.Shards[1].Epoch = 0 },
@@ -370,7 +370,7 @@ func TestRestoreRefusesWhatIsNoState(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		spoil(e)
+		corrupt(e)
 		if err := s.Restore(e.Encode()); err == nil {
 			t.Errorf("%s: it was taken", name)
 		}
@@ -386,10 +386,10 @@ func TestRestoreRefusesWhatIsNoState(t *testing.T) {
 	}
 }
 
-func TestMachineTellsResults(t *testing.T) {
+func TestMachineReportsResults(t *testing.T) {
 	var got []Result
 	m := &Machine{State: New(), Done: func(_ uint64, r Result) { got = append(got, r) }}
-	m.Apply(1, NewBootstrap(id("c"), "", 1, someone("a", 1, 1), 0).Encode())
+	m.Apply(1, NewBootstrap(id("c"), "", 1, testMember("a", 1, 1), 0).Encode())
 	m.Apply(2, NewLeft(id("a")).Encode())
 	if len(got) != 2 || !got[0].Changed || !errors.Is(got[1].Err(), NotLeaving) {
 		t.Errorf("%+v", got)
@@ -399,7 +399,7 @@ func TestMachineTellsResults(t *testing.T) {
 	}
 }
 
-func TestEveryRefusalHasWords(t *testing.T) {
+func TestEveryRefusalHasMessage(t *testing.T) {
 	for r := Accepted; r <= ReplicaRequired; r++ {
 		if refusals[r] == "" {
 			t.Errorf("refusal %d has none", r)
@@ -413,7 +413,7 @@ func TestEveryRefusalHasWords(t *testing.T) {
 // FuzzApply: no bytes in the log harm the catalog.
 func FuzzApply(f *testing.F) {
 	for _, e := range []*Entry{
-		NewBootstrap(id("c"), "c", 4, someone("a", 1, 1), 0), NewJoin(someone("b", 2, 9), []KeyCount{{1, 2}}, 3), NewLead(3),
+		NewBootstrap(id("c"), "c", 4, testMember("a", 1, 1), 0), NewJoin(testMember("b", 2, 9), []KeyCount{{1, 2}}, 3), NewLead(3),
 		NewLeaving(id("a"), 1), NewMoveBegin(1, 1, id("b")), NewMoveCommit(1, 12), NewSettings("a", "b"), NewScriptFlush(),
 		{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id("b")), Primaries: []*troupev1.CatalogPrimary{{Shard: 9}}}}},
 		{Change: &troupev1.CatalogEntry_ReplicaAdd{}}, {Change: &troupev1.CatalogEntry_ReplicaDrop{}}, {Change: &troupev1.CatalogEntry_MarkReplicated{}},
@@ -422,11 +422,11 @@ func FuzzApply(f *testing.F) {
 		f.Add(e.Encode())
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, founded := range []bool{false, true} {
+		for _, hasCluster := range []bool{false, true} {
 			s := New()
-			if founded {
-				s.Apply(9, NewBootstrap(id("c"), "c", 2, someone("a", 1, 1), 0).Encode())
-				s.Apply(10, NewJoin(someone("b", 1, 2), nil, 0).Encode())
+			if hasCluster {
+				s.Apply(9, NewBootstrap(id("c"), "c", 2, testMember("a", 1, 1), 0).Encode())
+				s.Apply(10, NewJoin(testMember("b", 1, 2), nil, 0).Encode())
 				s.Apply(11, NewMoveBegin(1, 1, id("b")).Encode())
 			}
 			s.Apply(12, data)
@@ -456,10 +456,10 @@ func TestClaims(t *testing.T) {
 		}
 		return r.Refused
 	}
-	if r := apply(NewBootstrap(id("c"), "c", 4, someone("a", 1, 'a'), 1, "", "x")); r != Malformed || s.clusterID != "" {
+	if r := apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "", "x")); r != Malformed || s.clusterID != "" {
 		t.Fatalf("a cluster with a setting of no name: %v", r)
 	}
-	apply(NewBootstrap(id("c"), "c", 4, someone("a", 1, 'a'), 1, "pass", "x"))
+	apply(NewBootstrap(id("c"), "c", 4, testMember("a", 1, 'a'), 1, "pass", "x"))
 	if v, _ := s.Setting("pass"); v != "x" || s.SettingsEpoch() != 1 {
 		t.Fatalf("the founder's setting is %q, of epoch %d", v, s.SettingsEpoch())
 	}
@@ -474,15 +474,15 @@ func TestClaims(t *testing.T) {
 		{Accepted, "b", 1, []string{"pass", "x", "other", ""}},
 		{Accepted, "c", 1, nil},
 	} {
-		if r := apply(NewJoin(someone(c.letter, c.incarnation, uint64(c.letter[0])), nil, 1, c.claims...)); r != c.want {
+		if r := apply(NewJoin(testMember(c.letter, c.incarnation, uint64(c.letter[0])), nil, 1, c.claims...)); r != c.want {
 			t.Errorf("%s with %v: %v, want %v", c.letter, c.claims, r, c.want)
 		}
 	}
 	apply(NewSettings("pass", "y"))
-	if r := apply(NewJoin(someone("b", 1, 'b'), nil, 1, "pass", "x")); r != Accepted {
+	if r := apply(NewJoin(testMember("b", 1, 'b'), nil, 1, "pass", "x")); r != Accepted {
 		t.Errorf("a late copy of what was accepted: %v", r)
 	}
-	if r := apply(NewJoin(someone("b", 2, 'b'), nil, 1, "pass", "x")); r != SettingDiffers {
+	if r := apply(NewJoin(testMember("b", 2, 'b'), nil, 1, "pass", "x")); r != SettingDiffers {
 		t.Errorf("another process, with what was right before: %v", r)
 	}
 }

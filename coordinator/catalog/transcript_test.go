@@ -18,7 +18,7 @@ var rewrite = flag.Bool("rewrite", false, "write the transcripts' outputs anew")
 // id returns the identity that a letter stands for.
 func id(letter string) string { return strings.Repeat(letter, 40) }
 
-func someone(letter string, incarnation, raft uint64) Member {
+func testMember(letter string, incarnation, raft uint64) Member {
 	return Member{RaftID: raft, Member: topology.Member{
 		ID: id(letter), Name: "node-" + letter, Zone: "z", Host: "h" + letter, ClientPort: 1, GossipPort: 2,
 		ActorPort: 3, PeerPort: 4, Endpoints: topology.Endpoints{ClusterModePort: 5}, Incarnation: incarnation,
@@ -26,7 +26,7 @@ func someone(letter string, incarnation, raft uint64) Member {
 }
 
 // play carries a line of a transcript out.
-type play struct {
+type transcript struct {
 	s     *State
 	index uint64
 	moves map[int]uint64 // the last that has begun, by shard
@@ -34,8 +34,8 @@ type play struct {
 
 // args are the words after the command: letters of members, and name=value.
 type args struct {
-	words  []string
-	values map[string]string
+	positional []string
+	values     map[string]string
 }
 
 func parse(line string) (command string, a args) {
@@ -48,7 +48,7 @@ func parse(line string) (command string, a args) {
 		case ok:
 			a.values[name] = value
 		default:
-			a.words = append(a.words, word)
+			a.positional = append(a.positional, word)
 		}
 	}
 	return command, a
@@ -66,11 +66,11 @@ func (a args) number(name string, otherwise uint64) uint64 {
 	return n
 }
 
-func (a args) word(i int) string {
-	if i >= len(a.words) {
+func (a args) arg(i int) string {
+	if i >= len(a.positional) {
 		return ""
 	}
-	return a.words[i]
+	return a.positional[i]
 }
 
 // keys reads keys=shard:n,shard:n.
@@ -95,7 +95,7 @@ func (a args) loads(s *State) *Loads {
 }
 
 // kept reads kept=shard:epoch,shard:m7, where 7 is a move.
-func (a args) kept() (stored []topology.StoredShard) {
+func (a args) storedShards() (stored []topology.StoredShard) {
 	for pair := range strings.SplitSeq(a.values["kept"], ",") {
 		var k topology.StoredShard
 		if n, _ := fmt.Sscanf(pair, "%d:m%d", &k.Shard, &k.MoveID); n == 2 {
@@ -107,9 +107,9 @@ func (a args) kept() (stored []topology.StoredShard) {
 	return stored
 }
 
-func (p *play) member(a args) Member {
-	letter := a.word(0)
-	m := someone(letter, a.number("inc", 1), a.number("raft", uint64(letter[0])))
+func (p *transcript) member(a args) Member {
+	letter := a.arg(0)
+	m := testMember(letter, a.number("inc", 1), a.number("raft", uint64(letter[0])))
 	m.DiskID, m.Witness = a.number("disk", 0), a.number("witness", 0) == 1
 	if v, ok := a.values["host"]; ok {
 		m.Host = v
@@ -120,17 +120,17 @@ func (p *play) member(a args) Member {
 	return m
 }
 
-func (p *play) entry(command string, a args) *Entry {
+func (p *transcript) entry(command string, a args) *Entry {
 	at := int64(a.number("at", 0))
 	shard := int(a.number("shard", 0))
-	who := p.s.ByID(id(a.word(0)))
+	who := p.s.ByID(id(a.arg(0)))
 	if who == nil {
-		who = &Member{Member: topology.Member{ID: id(a.word(0))}}
+		who = &Member{Member: topology.Member{ID: id(a.arg(0))}}
 	}
-	judged := *who
-	judged.Incarnation = a.number("inc", who.Incarnation)
-	judged.livenessEpoch = a.number("turned", who.livenessEpoch)
-	judged.inSyncVersion = a.number("copied", who.inSyncVersion)
+	subject := *who
+	subject.Incarnation = a.number("inc", who.Incarnation)
+	subject.livenessEpoch = a.number("turned", who.livenessEpoch)
+	subject.inSyncVersion = a.number("copied", who.inSyncVersion)
 	switch command {
 	case "bootstrap":
 		return NewBootstrap(id(a.values["id"]), "c", int(a.number("shards", 4)), p.member(a), at)
@@ -139,12 +139,12 @@ func (p *play) entry(command string, a args) *Entry {
 	case "join":
 		join := NewJoin(p.member(a), a.keys(), at)
 		join.GetJoin().Ended = a.number("ended", who.Incarnation)
-		AddStoredShards(join, a.kept())
+		AddStoredShards(join, a.storedShards())
 		return join
 	case "down":
-		return NewDown(&judged, a.number("term", p.s.Term()), a.keys(), at)
+		return NewDown(&subject, a.number("term", p.s.Term()), a.keys(), at)
 	case "up":
-		return NewUp(&judged, a.number("term", p.s.Term()), at)
+		return NewUp(&subject, a.number("term", p.s.Term()), at)
 	case "leaving":
 		return NewLeaving(who.ID, at)
 	case "stay":
@@ -158,26 +158,26 @@ func (p *play) entry(command string, a args) *Entry {
 	case "abort":
 		return NewMoveAbort(shard, a.number("move", p.moves[shard]))
 	case "set":
-		return NewSettings(a.words...)
+		return NewSettings(a.positional...)
 	case "load":
-		return NewScriptLoad([]byte(a.word(0)))
+		return NewScriptLoad([]byte(a.arg(0)))
 	case "flush":
 		return NewScriptFlush()
 	case "balance":
-		return NewBalance(a.word(0) == "off")
+		return NewBalance(a.arg(0) == "off")
 	case "copy":
-		return NewReplicaAdd(&judged, p.process(a), a.kept())
+		return NewReplicaAdd(&subject, p.incarnationRef(a), a.storedShards())
 	case "drop":
-		return NewReplicaDrop(&judged, p.process(a), false)
+		return NewReplicaDrop(&subject, p.incarnationRef(a), false)
 	case "cover":
-		return NewMarkReplicated(&judged, a.kept())
+		return NewMarkReplicated(&subject, a.storedShards())
 	case "take":
-		promoted := p.s.ByID(id(a.word(1)))
-		return NewFailover(&judged, promoted, a.word(2) == "ended", a.keys(), at)
+		promoted := p.s.ByID(id(a.arg(1)))
+		return NewFailover(&subject, promoted, a.arg(2) == "ended", a.keys(), at)
 	case "rest":
-		return NewGracefulRestart(&judged, a.word(1) == "over", at)
+		return NewGracefulRestart(&subject, a.arg(1) == "over", at)
 	case "hand":
-		return NewSwitchover(&judged, p.process(a), a.kept(), a.word(2) == "lent")
+		return NewSwitchover(&subject, p.incarnationRef(a), a.storedShards(), a.arg(2) == "lent")
 	case "nothing":
 		return &Entry{}
 	}
@@ -185,17 +185,17 @@ func (p *play) entry(command string, a args) *Entry {
 }
 
 // process returns the process that the second word names.
-func (p *play) process(a args) IncarnationRef {
-	replica := p.s.ByID(id(a.word(1)))
+func (p *transcript) incarnationRef(a args) IncarnationRef {
+	replica := p.s.ByID(id(a.arg(1)))
 	return IncarnationRef{replica.ID, a.number("by", replica.Incarnation)}
 }
 
-func (p *play) run(line string) string {
+func (p *transcript) run(line string) string {
 	command, a := parse(line)
 	switch command {
 	case "before": // a join
 		v := View{At: int64(a.number("at", 0)), Loads: a.loads(p.s)}
-		if a.word(1) == "silent" { // nobody was heard lately
+		if a.arg(1) == "silent" { // nobody was heard lately
 			v.LastHeartbeat = func(*Member) (HeartbeatInfo, bool) { return HeartbeatInfo{}, false }
 		}
 		e := p.s.Prerequisite(p.entry("join", a), v)
@@ -211,13 +211,13 @@ func (p *play) run(line string) string {
 		p.index++
 		return result(p.s.Apply(p.index, []byte{0xff, 1, 2}))
 	case "forget":
-		e, err := p.s.NewRemove(id(a.word(0)), a.keys(), int64(a.number("at", 0)))
+		e, err := p.s.NewRemove(id(a.arg(0)), a.keys(), int64(a.number("at", 0)))
 		if err != nil {
 			// The entry itself must be refused for the same reason.
-			e = &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id(a.word(0)))}}}
+			e = &Entry{Change: &troupev1.CatalogEntry_Remove{Remove: &troupev1.CatalogRemove{Id: []byte(id(a.arg(0)))}}}
 			return err.Error() + "; " + p.apply(e)
 		}
-		if a.word(1) == "late" { // the plan leaves a shard out
+		if a.arg(1) == "late" { // the plan leaves a shard out
 			e.GetRemove().Primaries = e.GetRemove().Primaries[1:]
 		}
 		return p.apply(e)
@@ -225,7 +225,7 @@ func (p *play) run(line string) string {
 	return p.apply(p.entry(command, a))
 }
 
-func (p *play) apply(e *Entry) string {
+func (p *transcript) apply(e *Entry) string {
 	p.index++
 	e.Request = p.index
 	r := p.s.Apply(p.index, e.Encode())
@@ -320,7 +320,7 @@ func TestTranscripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := &play{s: New(), moves: map[int]uint64{}}
+			p := &transcript{s: New(), moves: map[int]uint64{}}
 			var got []string
 			for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 				command, want, _ := strings.Cut(block, "\n----\n")

@@ -5,7 +5,7 @@ import "testing"
 // TestRollingUpgrade upgrades two members in turn to a release that also supports the next cluster version.
 func TestRollingUpgrade(t *testing.T) {
 	const current, next = ClusterVersion, ClusterVersion + 1
-	s, apply := founded(t, 1, "a", "b")
+	s, apply := bootstrapped(t, 1, "a", "b")
 	heartbeats := map[string]uint32{id("a"): current}
 	view := View{LastHeartbeat: func(m *Member) (HeartbeatInfo, bool) {
 		version, ok := heartbeats[m.ID]
@@ -18,7 +18,7 @@ func TestRollingUpgrade(t *testing.T) {
 		if m := s.ByID(id(name)); m != nil {
 			previous = m.Incarnation
 		}
-		e := NewJoin(someone(name, previous+1, uint64(name[0])), nil, 0)
+		e := NewJoin(testMember(name, previous+1, uint64(name[0])), nil, 0)
 		join := e.GetJoin()
 		join.Ended, join.Member.MinClusterVersion, join.Member.MaxClusterVersion = previous, oldest, newest
 		if got := apply(e).Refused; got != want {

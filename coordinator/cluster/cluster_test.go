@@ -15,31 +15,31 @@ import (
 // TestLeaderDies: another one leads, the others go on, and the dead one is down.
 func TestLeaderDies(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	dead := g.leader()
 	number := dead.Topology().Self
 	dead.stop()
 	// An election takes less than a lease, so nobody else has to stop serving; on a
 	// busy machine it may take longer.
-	g.all("a new leader", func(n *node) bool {
+	g.waitAll("a new leader", func(n *node) bool {
 		d := n.Topology()
 		return d.Leader != 0 && d.Leader != number && d.Member(number).State == topology.Down
 	})
-	g.all("a lease", (*node).serves)
-	g.all("suspicion", func(n *node) bool {
+	g.waitAll("a lease", (*node).serves)
+	g.waitAll("suspicion", func(n *node) bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.suspected[number]
 	})
-	g.all("words", func(n *node) bool { return n.log.has("a node is down") })
+	g.waitAll("words", func(n *node) bool { return n.log.contains("a node is down") })
 }
 
 // TestBeatsTogether: a leader makes sure that it is once for all heartbeats that have
 // come together.
-func TestBeatsTogether(t *testing.T) {
+func TestHeartbeatsAreBatched(t *testing.T) {
 	t.Parallel()
-	n := newGroup(t).found()
+	n := newGroup(t).bootstrap()
 	l := &leader{c: n.Cluster, term: n.raft().Status().Term, confirmed: make(chan confirmation, 1)}
 	for seq := range uint64(3) {
 		l.enqueue(pendingHeartbeat{id: n.id.ID, seq: seq})
@@ -57,15 +57,15 @@ func TestBeatsTogether(t *testing.T) {
 // TestNoQuorum: without most of the voters nobody's lease goes on.
 func TestNoQuorum(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	last := g.nodes[2]
 	g.nodes[0].stop()
 	g.nodes[1].stop()
 	g.wait("the end of the lease", func() bool { return !last.serves() })
 	// What is acknowledged no more cannot come back by itself.
 	until := last.lease()
-	ctx, cancel := context.WithTimeout(within(t), time.Second)
+	ctx, cancel := context.WithTimeout(testContext(t), time.Second)
 	defer cancel()
 	if err := last.SetSettings(ctx, "a", "b"); err == nil {
 		t.Error("a setting was set without a quorum")
@@ -73,7 +73,7 @@ func TestNoQuorum(t *testing.T) {
 	if last.lease() != until {
 		t.Error("the lease was extended without a leader")
 	}
-	r, complete := last.Report(within(t))
+	r, complete := last.Report(testContext(t))
 	if complete || len(r.Heartbeats) > 0 {
 		t.Errorf("a report without a leader: %+v", r)
 	}
@@ -81,16 +81,16 @@ func TestNoQuorum(t *testing.T) {
 
 // TestCutOff: a node that the others do not hear loses its lease and is down; when
 // they hear it again it is up, with no help.
-func TestCutOff(t *testing.T) {
+func TestPartition(t *testing.T) {
 	t.Parallel()
-	g := of(t, 4)
-	g.voters(3)
+	g := startCluster(t, 4)
+	g.waitVoters(3)
 	cut := g.nodes[3]
 	if cut.raft().Status().Conf.IsVoter(cut.id.RaftID) {
 		cut = g.nodes[2]
 	}
 	number := cut.Topology().Self
-	g.cut(cut, true)
+	g.partition(cut, true)
 	g.wait("the end of the lease", func() bool { return !cut.serves() })
 	others := slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool { return n == cut })
 	for _, n := range others {
@@ -99,34 +99,34 @@ func TestCutOff(t *testing.T) {
 	if cut.serves() {
 		t.Error("it serves while others take it for down")
 	}
-	g.cut(cut, false)
-	g.all("up", func(n *node) bool { return n.Topology().Member(number).State == topology.Up })
-	g.all("a lease", (*node).serves)
+	g.partition(cut, false)
+	g.waitAll("up", func(n *node) bool { return n.Topology().Member(number).State == topology.Up })
+	g.waitAll("a lease", (*node).serves)
 }
 
 // TestSettingsReachAll: whoever sets them, all at once.
-func TestSettingsReachAll(t *testing.T) {
+func TestSettingsReachAllNodes(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	var wait sync.WaitGroup
 	for i, n := range g.nodes {
 		for k := range 10 {
 			wait.Go(func() {
-				if err := n.SetSettings(within(t), fmt.Sprint("s", i, k), "x", "who", n.o.Name); err != nil {
+				if err := n.SetSettings(testContext(t), fmt.Sprint("s", i, k), "x", "who", n.o.Name); err != nil {
 					t.Error(err)
 				}
 			})
 		}
 	}
 	wait.Wait()
-	g.all("settings", func(n *node) bool {
+	g.waitAll("settings", func(n *node) bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return len(n.settings) == 31
 	})
 	who := g.nodes[0].settings["who"]
-	g.all("the same", func(n *node) bool {
+	g.waitAll("the same", func(n *node) bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.settings["who"] == who
@@ -143,7 +143,7 @@ func TestSettingsReachAll(t *testing.T) {
 		n.mu.Unlock()
 	}
 	long := make([]byte, catalog.MaxEntry)
-	if err := late.SetSettings(within(t), "long", string(long)); err != catalog.TooLarge {
+	if err := late.SetSettings(testContext(t), "long", string(long)); err != catalog.TooLarge {
 		t.Errorf("an entry that is too large: %v", err)
 	}
 }
@@ -151,10 +151,10 @@ func TestSettingsReachAll(t *testing.T) {
 // TestReport: any node tells what members say of themselves.
 func TestReport(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	to := g.nodes[1]
-	if err := to.Move(within(t), 3, to.Topology().Self); err != nil {
+	if err := to.Move(testContext(t), 3, to.Topology().Self); err != nil {
 		t.Fatal(err)
 	}
 	var move uint64
@@ -167,19 +167,19 @@ func TestReport(t *testing.T) {
 	n.loads = []catalog.ShardLoad{{Shard: 3, Keys: 5}, {Shard: 4, Keys: 0}}
 	n.moves = []Move{{Shard: 3, ID: move, Phase: "copy", Age: 1, Keys: 2, Bytes: 30, KeysLeft: 3}, {Shard: 4, ID: 99}}
 	n.mu.Unlock()
-	g.all("the report", func(n *node) bool {
-		r, complete := n.Report(within(t))
+	g.waitAll("the report", func(n *node) bool {
+		r, complete := n.Report(testContext(t))
 		return complete && len(r.Heartbeats) == 3 && len(r.Keys) == 12 && r.Keys[3] == 5 && r.Keys[4] == 0 && r.Keys[5] == Unknown &&
 			len(r.Moves) == 1 && r.Moves[0].Shard == 3 && r.Moves[0].Phase == "copy" && r.Moves[0].Bytes == 30 && r.Moves[0].KeysLeft == 3
 	})
-	if err := to.Move(within(t), 99, to.Topology().Self); err != catalog.UnknownShard {
+	if err := to.Move(testContext(t), 99, to.Topology().Self); err != catalog.UnknownShard {
 		t.Errorf("a shard that there is not: %v", err)
 	}
-	if err := g.nodes[2].EndMove(within(t), 3, move, true); err != nil {
+	if err := g.nodes[2].EndMove(testContext(t), 3, move, true); err != nil {
 		t.Fatal(err)
 	}
-	g.all("the new owner", func(n *node) bool { return n.Topology().Assignments[3].Primary == to.Topology().Self })
-	if _, err := g.nodes[2].Rebalance(within(t)); err != nil {
+	g.waitAll("the new owner", func(n *node) bool { return n.Topology().Assignments[3].Primary == to.Topology().Self })
+	if _, err := g.nodes[2].Rebalance(testContext(t)); err != nil {
 		t.Error(err)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-func TestFoundAlone(t *testing.T) {
+func TestBootstrapAlone(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	n := g.found()
+	n := g.bootstrap()
 	d := n.Topology()
 	if len(d.Members) != 1 || d.Self != 1 || d.Leader != 1 || len(d.Voters) != 1 || d.Shards() != 12 || d.ClusterName != g.name {
 		t.Fatalf("%+v", d)
@@ -47,7 +47,7 @@ func (g *group) expecting(nodes, expect int) []Options {
 func (g *group) oneCluster(members int) {
 	g.t.Helper()
 	id := g.nodes[0].Topology().ClusterID
-	g.all(fmt.Sprint("one cluster of ", members), func(n *node) bool {
+	g.waitAll(fmt.Sprint("one cluster of ", members), func(n *node) bool {
 		d := n.Topology()
 		return d.ClusterID == id && len(d.Members) == members
 	})
@@ -57,23 +57,23 @@ func (g *group) oneCluster(members int) {
 func TestExpectThree(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	g.together(g.expecting(3, 3)...)
+	g.startTogether(g.expecting(3, 3)...)
 	g.oneCluster(3)
-	g.voters(3)
+	g.waitVoters(3)
 }
 
 // TestExpectFewerThanCome: also if more come than are expected, and not all of them
 // see the same ones first, they are one cluster.
-func TestExpectFewerThanCome(t *testing.T) {
+func TestMoreNodesThanExpected(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(5, 3)
 	for i := range all { // each knows itself and the next two
 		all[i].Join = []string{gossip(all[i]), gossip(all[(i+1)%5]), gossip(all[(i+2)%5])}
 	}
-	g.together(all...)
+	g.startTogether(all...)
 	g.oneCluster(5)
-	g.voters(5)
+	g.waitVoters(5)
 }
 
 // TestExpectWaits: nobody founds before enough are there, in whatever order they
@@ -86,14 +86,14 @@ func TestExpectWaits(t *testing.T) {
 	early := []*node{newNode(all[1]), newNode(all[2])}
 	for _, n := range early {
 		go func() {
-			if err := n.boot(within(t)); err != nil {
+			if err := n.boot(testContext(t)); err != nil {
 				t.Errorf("%s: %v", n.o.Name, err)
 			}
 			started <- n
 		}()
 	}
 	for _, n := range early {
-		g.wait("words about what is waited for", func() bool { return n.log.has("2 of 3 nodes are here (n2, n3)") })
+		g.wait("words about what is waited for", func() bool { return n.log.contains("2 of 3 nodes are here (n2, n3)") })
 	}
 	if len(started) > 0 {
 		t.Fatal("two of three nodes are a cluster")
@@ -111,15 +111,15 @@ func TestExpectWaits(t *testing.T) {
 // TestVotersFollowMembers: the controller makes one, three and five members vote.
 func TestVotersFollowMembers(t *testing.T) {
 	t.Parallel()
-	g := of(t, 2)
-	g.voters(1)
+	g := startCluster(t, 2)
+	g.waitVoters(1)
 	g.start(g.joiner())
-	g.voters(3)
-	g.together(g.joinerAt(3), g.joinerAt(4))
-	g.voters(5)
+	g.waitVoters(3)
+	g.startTogether(g.joinerAt(3), g.joinerAt(4))
+	g.waitVoters(5)
 	g.start(g.joiner())
 	g.oneCluster(6)
-	g.voters(5)
+	g.waitVoters(5)
 }
 
 // joinerAt is joiner for several that start at once.
@@ -140,7 +140,7 @@ func TestDiscover(t *testing.T) {
 		o.Name, o.GossipPort, o.basePort = fmt.Sprint("n", i+1), 0, base
 		all = append(all, o)
 	}
-	g.together(all...)
+	g.startTogether(all...)
 	g.oneCluster(3)
 }
 
@@ -149,10 +149,10 @@ func TestDiscover(t *testing.T) {
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	g.found()
+	g.bootstrap()
 	o := g.joiner()
 	o.Cluster = "another"
-	_, err := boot(within(t), t, o)
+	_, err := boot(testContext(t), t, o)
 	if err == nil || !strings.Contains(err.Error(), "two clusters never merge") || !strings.Contains(err.Error(), `"another"`) {
 		t.Errorf("another name: %v", err)
 	}
@@ -163,20 +163,20 @@ func TestOtherCluster(t *testing.T) {
 	m := other.start(o)
 	m.stop()
 	o.Join = []string{gossip(g.nodes[0].o)}
-	if _, err := boot(within(t), t, o); err == nil || !strings.Contains(err.Error(), "of another cluster than that at --join") {
+	if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "of another cluster than that at --join") {
 		t.Errorf("a directory of another cluster than that to join: %v", err)
 	}
 	if len(g.nodes[0].Topology().Members) != 1 {
 		t.Error("two clusters have merged")
 	}
 	o.Name, o.Cluster = "m1", "renamed"
-	if _, err := boot(within(t), t, o); err == nil || !strings.Contains(err.Error(), "is of a node of cluster") {
+	if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "is of a node of cluster") {
 		t.Errorf("a directory of another cluster: %v", err)
 	}
 }
 
 // TestStartEndsAtOnce: who waits for others can be told to end, and ends.
-func TestStartEndsAtOnce(t *testing.T) {
+func TestStartCanBeCancelled(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // takes connections, says nothing
@@ -241,7 +241,7 @@ func TestStartFails(t *testing.T) {
 	} {
 		o := g.joiner()
 		c.change(&o)
-		if n, err := boot(within(t), t, o); err == nil || !strings.Contains(err.Error(), c.want) {
+		if n, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("want %q, got %v", c.want, err)
 			if err == nil {
 				n.Stop()
@@ -252,14 +252,14 @@ func TestStartFails(t *testing.T) {
 
 // TestDouble: a second node of one name is refused as long as the first one answers,
 // and takes its place after that.
-func TestDouble(t *testing.T) {
+func TestDuplicateName(t *testing.T) {
 	t.Parallel()
-	g := of(t, 2)
+	g := startCluster(t, 2)
 	for i, n := range g.nodes {
-		for _, o := range []Options{g.joiner(), g.kept(g.joiner())} {
+		for _, o := range []Options{g.joiner(), g.withDir(g.joiner())} {
 			o.Name, o.Join = n.o.Name, []string{gossip(g.nodes[1-i].o)}
 			second := newNode(o)
-			if err := second.boot(within(t)); err == nil || !strings.Contains(err.Error(), "node "+o.Name+" runs already, at 127.0.0.1:600") {
+			if err := second.boot(testContext(t)); err == nil || !strings.Contains(err.Error(), "node "+o.Name+" runs already, at 127.0.0.1:600") {
 				t.Fatalf("a second node of one name: %v", err)
 			}
 			if !n.serves() || n.Topology().LocalMember().Incarnation != n.incarnation {
@@ -269,14 +269,14 @@ func TestDouble(t *testing.T) {
 	}
 	g.oneCluster(2)
 	n := g.nodes[1]
-	o := g.kept(g.joiner())
+	o := g.withDir(g.joiner())
 	o.Name = n.o.Name
 	n.stop()
-	second, ctx := newNode(o), within(t)
+	second, ctx := newNode(o), testContext(t)
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- second.boot(ctx) }()
-	g.wait("words about the one that is away", func() bool { return second.log.has("troupe cluster remove n2") })
+	g.wait("words about the one that is away", func() bool { return second.log.contains("troupe cluster remove n2") })
 	cancel()
 	<-ended
 	o.Dir = ""

@@ -18,20 +18,20 @@ import (
 
 // durable returns the options of a node with a directory and a disk.
 func (g *group) durable(o Options) Options {
-	o = g.kept(o)
-	o.Disk = newMemory()
+	o = g.withDir(o)
+	o.Disk = newFakeDisk()
 	return o
 }
 
 // durables starts a cluster of nodes with disks, each with some shards.
-func durables(t testing.TB, n int) *group {
+func newDurableGroup(t testing.TB, n int) *group {
 	t.Helper()
 	g := newGroup(t)
 	all := g.expecting(n, n)
 	for i := range all {
 		all[i] = g.durable(all[i])
 	}
-	g.together(all...)
+	g.startTogether(all...)
 	g.oneCluster(n)
 	g.spread()
 	return g
@@ -46,12 +46,12 @@ func (g *group) spread() {
 		for i, p := range d.Assignments {
 			if p.MoveTarget != 0 { // nobody here has data to move
 				moving = true
-				commitMove(within(g.t), n, d, i, g.up())
+				commitMove(testContext(g.t), n, d, i, g.up())
 			}
 		}
 		return !moving && !slices.ContainsFunc(g.up(), func(n *node) bool { return n.ShardCount() < 12/len(g.up()) })
 	})
-	g.all("the same of all", func(n *node) bool {
+	g.waitAll("the same of all", func(n *node) bool {
 		return slices.Equal(n.Topology().Assignments, g.up()[0].Topology().Assignments)
 	})
 }
@@ -68,10 +68,10 @@ func lostShards(d *topology.Topology) (shards []int) {
 
 // TestAllComeBack: all nodes are killed at once, and start in any order, the first ones alone. Each says whom it waits
 // for, and nothing is lost.
-func TestAllComeBack(t *testing.T) {
+func TestFullClusterRestart(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 3)
-	g.voters(3)
+	g := newDurableGroup(t, 3)
+	g.waitVoters(3)
 	was := g.nodes[0].Topology()
 	old := g.nodes
 	for _, n := range old {
@@ -80,17 +80,17 @@ func TestAllComeBack(t *testing.T) {
 	g.nodes = nil
 	first := newNode(old[2].o)
 	started := make(chan error, 1)
-	go func() { started <- first.boot(within(t)) }()
-	g.wait("words about the others", func() bool { return first.log.has("are not here: n1 at") })
+	go func() { started <- first.boot(testContext(t)) }()
+	g.wait("words about the others", func() bool { return first.log.contains("are not here: n1 at") })
 	second := g.start(old[0].o)
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}
 	g.add(first)
-	g.wait("words about the third", func() bool { return second.log.has("served again when it is back") })
+	g.wait("words about the third", func() bool { return second.log.contains("served again when it is back") })
 	g.start(old[1].o)
 	g.oneCluster(3)
-	g.all("a lease", (*node).serves)
+	g.waitAll("a lease", (*node).serves)
 	now := g.nodes[0].Topology()
 	if gone := lostShards(now); len(gone) > 0 || now.ClusterID != was.ClusterID {
 		t.Errorf("shards %v were lost", gone)
@@ -103,28 +103,28 @@ func TestAllComeBack(t *testing.T) {
 }
 
 // TestHandedUnopened: a node is killed while a shard is handed over to it. Its next process has that from the copy on its disk.
-func TestHandedUnopened(t *testing.T) {
+func TestSwitchoverToKilledNode(t *testing.T) {
 	t.Parallel()
 	var err error
 	for range 3 {
-		if err = handUnopened(t); err == nil {
+		if err = trySwitchoverToKilledNode(t); err == nil {
 			return
 		}
 	}
 	t.Error("each time the node was down before it got the shard: ", err)
 }
 
-func handUnopened(t *testing.T) error {
-	g := durables(t, 3)
-	g.voters(3)
+func trySwitchoverToKilledNode(t *testing.T) error {
+	g := newDurableGroup(t, 3)
+	g.waitVoters(3)
 	from := g.leader()
 	to := g.nodes[slices.IndexFunc(g.nodes, func(n *node) bool { return n != from })]
 	d, at := from.Topology(), to.Topology().LocalMember()
 	shard := slices.IndexFunc(d.Assignments, func(a topology.Assignment) bool { return a.Primary == d.Self })
 	to.stop()
-	to.o.Disk.(*memory).stored = []topology.IncarnationID{d.LocalMember().IncarnationID}
-	gift := []topology.StoredShard{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
-	if err := from.Cluster.Switchover(within(t), topology.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, gift, false, func(uint64) {}); err != nil {
+	to.o.Disk.(*fakeDisk).stored = []topology.IncarnationID{d.LocalMember().IncarnationID}
+	shards := []topology.StoredShard{{Shard: shard, Epoch: d.Assignments[shard].Epoch}}
+	if err := from.Cluster.Switchover(testContext(t), topology.Replica{Member: at.Number, IncarnationID: at.IncarnationID}, shards, false, func(uint64) {}); err != nil {
 		return err
 	}
 	if gone := lostShards(g.start(to.o).Topology()); len(gone) > 0 {
@@ -134,22 +134,22 @@ func handUnopened(t *testing.T) error {
 }
 
 // TestGivenUp: a node whose data was given up while it was away moves it aside, says so, and joins with none.
-func TestGivenUp(t *testing.T) {
+func TestRemovedNodeMovesDataAside(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 3)
-	g.voters(3)
+	g := newDurableGroup(t, 3)
+	g.waitVoters(3)
 	n := g.nodes[2]
 	number := n.Topology().Self
 	n.stop()
 	by := g.nodes[0]
 	g.wait("down", func() bool { return by.Topology().Member(number).State == topology.Down })
-	g.wait("the end of its membership", func() bool { return by.Remove(within(t), number) == nil })
-	g.start(g.again(n, false))
+	g.wait("the end of its membership", func() bool { return by.Remove(testContext(t), number) == nil })
+	g.start(g.restartOptions(n, false))
 	g.oneCluster(3)
-	if disk := n.o.Disk.(*memory); disk.aside != 1 {
+	if disk := n.o.Disk.(*fakeDisk); disk.aside != 1 {
 		t.Errorf("its data was moved aside %d times", disk.aside)
 	}
-	if !g.nodes[3].log.has("folder=aside-1") {
+	if !g.nodes[3].log.contains("folder=aside-1") {
 		t.Error("nobody is told")
 	}
 }
@@ -157,15 +157,15 @@ func TestGivenUp(t *testing.T) {
 // TestDiskMissing: a node whose folder has lost the data of its shards does not open them empty.
 func TestDiskMissing(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 2)
-	for _, disk := range []Disk{newMemory(), nil} {
-		o := g.again(g.nodes[1], false)
+	g := newDurableGroup(t, 2)
+	for _, disk := range []Disk{newFakeDisk(), nil} {
+		o := g.restartOptions(g.nodes[1], false)
 		o.Disk = disk
-		if _, err := boot(within(t), t, o); err == nil || !strings.Contains(err.Error(), "put it back there") {
+		if _, err := boot(testContext(t), t, o); err == nil || !strings.Contains(err.Error(), "put it back there") {
 			t.Errorf("it starts with %v", err)
 		}
 	}
-	g.start(g.again(g.nodes[1], false))
+	g.start(g.restartOptions(g.nodes[1], false))
 	g.oneCluster(2)
 	if gone := lostShards(g.nodes[0].Topology()); len(gone) > 0 {
 		t.Errorf("shards %v were lost", gone)
@@ -174,14 +174,14 @@ func TestDiskMissing(t *testing.T) {
 
 // TestStoppedInTurn: nodes that are stopped one after the other hand their shards over, but for the last one, which keeps
 // them. In whatever order they start, all wait for that one, and found nothing.
-func TestStoppedInTurn(t *testing.T) {
+func TestSequentialShutdown(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 3)
-	g.voters(3)
-	g.carry()
+	g := newDurableGroup(t, 3)
+	g.waitVoters(3)
+	g.autoCommitMoves()
 	was, old := g.nodes[0].Topology(), g.nodes
 	for i, n := range old {
-		if err := n.Leave(within(t), false); (i == 2) != errors.Is(err, ErrShardsRetained) || err != nil && i < 2 {
+		if err := n.Leave(testContext(t), false); (i == 2) != errors.Is(err, ErrShardsRetained) || err != nil && i < 2 {
 			t.Fatalf("%s leaves with %v", n.o.Name, err)
 		}
 		n.Stop()
@@ -192,10 +192,10 @@ func TestStoppedInTurn(t *testing.T) {
 	g.nodes = nil
 	early, started := []*node{newNode(old[0].o), newNode(old[1].o)}, make(chan error, 2)
 	for _, n := range early {
-		go func() { started <- n.boot(within(t)) }()
+		go func() { started <- n.boot(testContext(t)) }()
 	}
 	for _, n := range early {
-		g.wait("words about the last one", func() bool { return n.log.has("n3 at") })
+		g.wait("words about the last one", func() bool { return n.log.contains("n3 at") })
 	}
 	g.start(old[2].o)
 	for _, n := range early {
@@ -212,17 +212,17 @@ func TestStoppedInTurn(t *testing.T) {
 }
 
 // TestStoppedAtOnce: what nobody could take is there again.
-func TestStoppedAtOnce(t *testing.T) {
+func TestSimultaneousShutdown(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 3)
-	g.voters(3)
-	g.carry()
+	g := newDurableGroup(t, 3)
+	g.waitVoters(3)
+	g.autoCommitMoves()
 	old := g.nodes
 	var wait sync.WaitGroup
 	for _, n := range old {
 		wait.Go(func() {
 			time.Sleep(rand.N(300 * time.Millisecond)) // so that moves have begun when the last one ends
-			if err := n.Leave(within(t), false); err != nil && !errors.Is(err, ErrShardsRetained) {
+			if err := n.Leave(testContext(t), false); err != nil && !errors.Is(err, ErrShardsRetained) {
 				t.Errorf("%s: %v", n.o.Name, err)
 			}
 			n.Stop()
@@ -238,7 +238,7 @@ func TestStoppedAtOnce(t *testing.T) {
 	for _, n := range old {
 		all = append(all, n.o)
 	}
-	g.together(all...)
+	g.startTogether(all...)
 	g.oneCluster(3)
 	if gone := lostShards(g.nodes[0].Topology()); len(gone) > 0 {
 		t.Errorf("shards %v were lost, the first is %+v; %q", gone, g.nodes[0].Topology().Assignments[gone[0]], had)
@@ -246,24 +246,24 @@ func TestStoppedAtOnce(t *testing.T) {
 }
 
 // TestGivenUpAlive: a node that was given up while it was only cut off keeps what it has, and asks to be started again.
-func TestGivenUpAlive(t *testing.T) {
+func TestRemovedWhilePartitioned(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 3)
-	g.voters(3)
+	g := newDurableGroup(t, 3)
+	g.waitVoters(3)
 	off := g.nodes[0]
 	if g.leader() == off {
 		off = g.nodes[1]
 	}
-	number, disk := off.Topology().Self, off.o.Disk.(*memory)
-	g.cut(off, true)
+	number, disk := off.Topology().Self, off.o.Disk.(*fakeDisk)
+	g.partition(off, true)
 	g.wait("down", func() bool { return g.leader().Topology().Member(number).State == topology.Down })
-	g.wait("the end of its membership", func() bool { return g.leader().Remove(within(t), number) == nil })
-	g.cut(off, false)
-	g.wait("words about what to do", func() bool { return off.log.has("stop it, and start it again") })
+	g.wait("the end of its membership", func() bool { return g.leader().Remove(testContext(t), number) == nil })
+	g.partition(off, false)
+	g.wait("words about what to do", func() bool { return off.log.contains("stop it, and start it again") })
 	if disk.aside > 0 || len(disk.StoredShards()) == 0 {
 		t.Errorf("moved aside %d times, %d shards are left", disk.aside, len(disk.StoredShards()))
 	}
-	g.start(g.again(off, false))
+	g.start(g.restartOptions(off, false))
 	g.oneCluster(3)
 	if disk.aside != 1 {
 		t.Errorf("moved aside %d times", disk.aside)
@@ -273,7 +273,7 @@ func TestGivenUpAlive(t *testing.T) {
 // TestLogMissing: a node that has data and no catalog waits for others of its cluster, and founds none.
 func TestLogMissing(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 2)
+	g := newDurableGroup(t, 2)
 	old := g.nodes
 	for _, n := range old {
 		n.stop()
@@ -289,8 +289,8 @@ func TestLogMissing(t *testing.T) {
 	g.nodes = nil
 	lost.Join, lost.Expect = []string{gossip(lost)}, 1 // it would found one alone
 	n, started := newNode(lost), make(chan error, 1)
-	go func() { started <- n.boot(within(t)) }()
-	g.wait("words about the log", func() bool { return n.log.has("log is missing") })
+	go func() { started <- n.boot(testContext(t)) }()
+	g.wait("words about the log", func() bool { return n.log.contains("log is missing") })
 	g.start(other)
 	if err := g.nodes[0].membership.Join([]string{gossip(lost)}); err != nil {
 		t.Fatal(err)
@@ -307,7 +307,7 @@ func TestLogMissing(t *testing.T) {
 	if err := os.Remove(filepath.Join(lost.Dir, identityFile)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := boot(within(t), t, lost); err == nil || !strings.Contains(err.Error(), "says whose it is") {
+	if _, err := boot(testContext(t), t, lost); err == nil || !strings.Contains(err.Error(), "says whose it is") {
 		t.Errorf("without an identity it starts with %v", err)
 	}
 }
@@ -316,8 +316,8 @@ func TestLogMissing(t *testing.T) {
 // with their data when one is told to.
 func TestRecoverAtStart(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 4)
-	g.voters(3)
+	g := newDurableGroup(t, 4)
+	g.waitVoters(3)
 	was := g.nodes[0].Topology()
 	slices.SortFunc(g.nodes, func(a, b *node) int { // the one without a vote is the first
 		return slices.Index(was.Voters, a.Topology().Self) - slices.Index(was.Voters, b.Topology().Self)
@@ -330,14 +330,14 @@ func TestRecoverAtStart(t *testing.T) {
 	g.nodes = nil
 	started := make(chan error, 2)
 	for _, n := range left {
-		go func() { started <- n.boot(within(t)) }()
+		go func() { started <- n.boot(testContext(t)) }()
 	}
 	for _, n := range left {
-		g.wait("words about the others", func() bool { return n.log.has("needs 2 of its 3 voters") })
+		g.wait("words about the others", func() bool { return n.log.contains("needs 2 of its 3 voters") })
 	}
-	early := left[0].log.waits.Load()
+	early := left[0].log.pending.Load()
 	g.wait("the other one", func() bool { return len(early.Missing().Nodes) == 2 })
-	if err := early.Recover(within(t)); err != nil {
+	if err := early.Recover(testContext(t)); err != nil {
 		t.Fatal(err, left[0].log.text.String(), left[1].log.text.String())
 	}
 	for range left {
@@ -347,7 +347,7 @@ func TestRecoverAtStart(t *testing.T) {
 	}
 	g.add(left[0])
 	g.add(left[1])
-	g.all("a lease", (*node).serves)
+	g.waitAll("a lease", (*node).serves)
 	for i, p := range g.nodes[0].Topology().Assignments {
 		if kept := slices.Contains(ours, was.Assignments[i].Primary); kept == (p.LostAt != 0) {
 			t.Errorf("shard %d was %+v, is %+v", i, was.Assignments[i], p)
@@ -370,13 +370,13 @@ func TestRebuild(t *testing.T) {
 	}
 	n = newNode(o)
 	started := make(chan error, 1)
-	go func() { started <- n.boot(within(t)) }()
-	g.wait("words about what to do", func() bool { return n.log.has("`troupe cluster recover` goes on with the data") })
-	w := n.log.waits.Load()
+	go func() { started <- n.boot(testContext(t)) }()
+	g.wait("words about what to do", func() bool { return n.log.contains("`troupe cluster recover` goes on with the data") })
+	w := n.log.pending.Load()
 	if m := w.Missing(); m.Shards != 0 || w.Topology().Assignments[11].Primary != 1 {
 		t.Errorf("missing: %+v", m)
 	}
-	if err := w.Recover(within(t)); err != nil {
+	if err := w.Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-started; err != nil {
@@ -392,17 +392,17 @@ func TestRebuild(t *testing.T) {
 			t.Errorf("shard %d was %+v, is %+v", i, was.Assignments[i], p)
 		}
 	}
-	g.start(g.again(n, false)) // and is one that can be started again
+	g.start(g.restartOptions(n, false)) // and is one that can be started again
 	g.oneCluster(1)
 }
 
 // TestNoRoom: a node keeps what would be too much for the others.
-func TestNoRoom(t *testing.T) {
+func TestLeaveKeepsShardsThatDoNotFit(t *testing.T) {
 	t.Parallel()
-	g := durables(t, 2)
-	g.carry()
+	g := newDurableGroup(t, 2)
+	g.autoCommitMoves()
 	n := g.nodes[1]
-	if err := n.SetSettings(within(t), "maxmemory", fmt.Sprint(100*catalog.LoadUnit)); err != nil {
+	if err := n.SetSettings(testContext(t), "maxmemory", fmt.Sprint(100*catalog.LoadUnit)); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range g.nodes {
@@ -415,10 +415,10 @@ func TestNoRoom(t *testing.T) {
 		m.mu.Unlock()
 	}
 	g.wait("reported loads", func() bool {
-		r, complete := n.Report(within(t))
+		r, complete := n.Report(testContext(t))
 		return complete && !slices.Contains(r.Keys, Unknown)
 	})
-	if err := n.Leave(within(t), false); !errors.Is(err, ErrShardsRetained) {
+	if err := n.Leave(testContext(t), false); !errors.Is(err, ErrShardsRetained) {
 		t.Errorf("it leaves with %v", err)
 	}
 	if n.ShardCount() == 0 || g.nodes[0].ShardCount() > 100/15 {

@@ -13,7 +13,7 @@ import (
 )
 
 // carry ends the moves that begin, as if all data were there at once.
-func (g *group) carry() {
+func (g *group) autoCommitMoves() {
 	done := make(chan struct{})
 	var wait sync.WaitGroup
 	g.t.Cleanup(wait.Wait)
@@ -25,7 +25,7 @@ func (g *group) carry() {
 				d := n.Topology()
 				for i, p := range d.Assignments {
 					if p.MoveTarget != 0 && p.Primary == d.Self {
-						commitMove(within(g.t), n, d, i, nodes)
+						commitMove(testContext(g.t), n, d, i, nodes)
 					}
 				}
 				select {
@@ -44,19 +44,19 @@ func (g *group) carry() {
 // and is no member any more.
 func TestLeave(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
-	g.carry()
+	g := startCluster(t, 3)
+	g.waitVoters(3)
+	g.autoCommitMoves()
 	n := g.nodes[0] // it has all shards
 	if n.ShardCount() == 0 {
 		t.Fatal("the founder has no shards")
 	}
-	if err := n.Leave(within(t), false); err != nil {
+	if err := n.Leave(testContext(t), false); err != nil {
 		t.Fatal(err)
 	}
 	n.stop()
 	g.oneCluster(2)
-	g.voters(1)
+	g.waitVoters(1)
 	for _, n := range g.up() {
 		for i, p := range n.Topology().Assignments {
 			if p.Primary == 1 || p.LostAt != 0 {
@@ -68,15 +68,15 @@ func TestLeave(t *testing.T) {
 			return ok && m.Status == membership.Left
 		})
 	}
-	g.all("a lease", (*node).serves)
-	g.start(g.again(n, false)) // and is welcome again
+	g.waitAll("a lease", (*node).serves)
+	g.start(g.restartOptions(n, false)) // and is welcome again
 	g.oneCluster(3)
 }
 
-func TestLeaveNobody(t *testing.T) {
+func TestLastNodeCannotLeave(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	if err := g.found().Leave(within(t), false); !errors.Is(err, catalog.NoEligibleMember) {
+	if err := g.bootstrap().Leave(testContext(t), false); !errors.Is(err, catalog.NoEligibleMember) {
 		t.Errorf("it left its shards to nobody: %v", err)
 	}
 }
@@ -84,13 +84,13 @@ func TestLeaveNobody(t *testing.T) {
 // TestAllLeave: nodes that all leave at once do not wait for each other.
 func TestAllLeave(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
-	g.carry()
+	g := startCluster(t, 3)
+	g.waitVoters(3)
+	g.autoCommitMoves()
 	var wait sync.WaitGroup
 	for _, n := range g.nodes {
 		wait.Go(func() {
-			if err := n.Leave(within(t), false); err != nil && !errors.Is(err, catalog.NoEligibleMember) {
+			if err := n.Leave(testContext(t), false); err != nil && !errors.Is(err, catalog.NoEligibleMember) {
 				t.Errorf("%s: %v", n.o.Name, err)
 			}
 			n.Stop()
@@ -102,11 +102,11 @@ func TestAllLeave(t *testing.T) {
 // TestLeaveWithoutQuorum: who cannot hand over, as too many have crashed, ends too.
 func TestLeaveWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	g.nodes[1].stop()
 	g.nodes[2].stop()
-	if err := g.nodes[0].Leave(within(t), false); !errors.Is(err, errNoLeader) {
+	if err := g.nodes[0].Leave(testContext(t), false); !errors.Is(err, errNoLeader) {
 		t.Errorf("it left with %v", err)
 	}
 }
@@ -115,12 +115,12 @@ func TestLeaveWithoutQuorum(t *testing.T) {
 // any more once it has ended.
 func TestDrain(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.carry()
-	if err := g.nodes[2].Drain(within(t), 1); err != nil {
+	g := startCluster(t, 3)
+	g.autoCommitMoves()
+	if err := g.nodes[2].Drain(testContext(t), 1); err != nil {
 		t.Fatal(err)
 	}
-	g.all("an empty node", func(n *node) bool {
+	g.waitAll("an empty node", func(n *node) bool {
 		d := n.Topology()
 		return shardCount(d, 1) == 0 && d.Member(1).State == topology.Leaving && !slices.Contains(d.Voters, 1)
 	})
@@ -128,59 +128,59 @@ func TestDrain(t *testing.T) {
 		t.Error("a node that is drained serves its clients no more")
 	}
 	g.nodes[0].stop()
-	g.all("the others only", func(n *node) bool { return len(n.Topology().Members) == 2 })
+	g.waitAll("the others only", func(n *node) bool { return len(n.Topology().Members) == 2 })
 }
 
 // TestForget: a member that is down can be given up, one that is up cannot.
-func TestForget(t *testing.T) {
+func TestRemove(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	by := g.nodes[2]
-	if err := by.Remove(within(t), 1); !errors.Is(err, catalog.NotDown) {
+	if err := by.Remove(testContext(t), 1); !errors.Is(err, catalog.NotDown) {
 		t.Fatalf("a member that is up: %v", err)
 	}
 	was := g.nodes[0].id
 	g.nodes[0].stop()
 	g.wait("down", func() bool { return by.Topology().Member(1).State == topology.Down })
 	g.wait("the end of its membership", func() bool { // while the others are up, which an election may hide
-		err := by.Remove(within(t), 1)
+		err := by.Remove(testContext(t), 1)
 		if err != nil && !errors.Is(err, catalog.NoEligibleMember) {
 			t.Fatal(err)
 		}
 		return err == nil
 	})
-	g.all("new owners", func(n *node) bool {
+	g.waitAll("new owners", func(n *node) bool {
 		d := n.Topology()
 		return len(d.Members) == 2 && shardCount(d, 1) == 0 && d.Assignments[0].LostAt != 0
 	})
-	g.all("a group without it", func(n *node) bool { return !n.store.raftStatus().Conf.Contains(was.RaftID) })
-	if err := by.Remove(within(t), 1); err == nil {
+	g.waitAll("a group without it", func(n *node) bool { return !n.store.raftStatus().Conf.Contains(was.RaftID) })
+	if err := by.Remove(testContext(t), 1); err == nil {
 		t.Error("a member was forgotten twice")
 	}
 }
 
 // TestForgottenComesBack: a node that was given up while it was only cut off comes
 // back by itself, as a new member.
-func TestForgottenComesBack(t *testing.T) {
+func TestRemovedNodeRejoins(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	cut := g.nodes[0]
 	if g.leader() == cut {
 		cut = g.nodes[1]
 	}
 	number := cut.Topology().Self
-	g.cut(cut, true)
+	g.partition(cut, true)
 	for _, n := range g.nodes {
 		if n != cut {
 			g.wait("down", func() bool { return n.Topology().Member(number).State == topology.Down })
 		}
 	}
 	g.wait("no leader at the node that is cut off", func() bool { return cut.raft().Status().Leader == 0 })
-	g.wait("the end of its membership", func() bool { return g.leader().Remove(within(t), number) == nil })
+	g.wait("the end of its membership", func() bool { return g.leader().Remove(testContext(t), number) == nil })
 	g.wait("a group without it", func() bool { return !g.leader().store.raftStatus().Conf.Contains(cut.id.RaftID) })
-	g.cut(cut, false)
+	g.partition(cut, false)
 	g.oneCluster(3)
-	g.all("a lease", (*node).serves)
+	g.waitAll("a lease", (*node).serves)
 }

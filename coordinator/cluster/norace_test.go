@@ -3,4 +3,4 @@
 package cluster
 
 // atOnce is how many tests run at a time: what they do is wait.
-const atOnce = "12"
+const parallelTests = "12"

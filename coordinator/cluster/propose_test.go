@@ -19,7 +19,7 @@ import (
 func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	g.found()
+	g.bootstrap()
 	g.start(g.joiner())
 	g.oneCluster(2)
 	logger := slog.New(slog.DiscardHandler)
@@ -40,7 +40,7 @@ func TestNonMemberProposesOnlyItsOwnJoin(t *testing.T) {
 		for _, n := range g.nodes {
 			for _, kind := range []transport.Kind{kindJoin, kindPropose, kindLeaderPropose} {
 				addr := fmt.Sprint("127.0.0.1:", n.o.ActorPort)
-				reply, err := outsider.Request(within(t), addr, kind, entry.Encode())
+				reply, err := outsider.Request(testContext(t), addr, kind, entry.Encode())
 				if errors.Is(err, transport.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
 					t.Fatal(err)
 				}

@@ -4,4 +4,4 @@ package cluster
 
 // atOnce is how many tests run at a time: what they do is wait, unless the race
 // detector makes work of it.
-const atOnce = "3"
+const parallelTests = "3"

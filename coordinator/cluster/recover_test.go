@@ -42,16 +42,16 @@ func TestRecover(t *testing.T) {
 		o.Dir = t.TempDir()
 		g.start(o)
 	}
-	g.voters(5)
+	g.waitVoters(5)
 	g.wait("shards on all nodes", func() bool {
 		for i, p := range g.nodes[0].Topology().Assignments {
 			if p.MoveTarget != 0 { // nobody here has data to move
-				_ = g.nodes[0].EndMove(within(t), i, p.MoveID, true)
+				_ = g.nodes[0].EndMove(testContext(t), i, p.MoveID, true)
 			}
 		}
 		return !slices.ContainsFunc(g.nodes, func(n *node) bool { return n.ShardCount() < 2 })
 	})
-	if err := g.nodes[3].Recover(within(t)); !errors.Is(err, errHasQuorum) {
+	if err := g.nodes[3].Recover(testContext(t)); !errors.Is(err, errHasQuorum) {
 		t.Fatal("a cluster that is well was recovered:", err)
 	}
 	before := g.nodes[4].Topology()
@@ -65,10 +65,10 @@ func TestRecover(t *testing.T) {
 	if m := left[0].Missing(); m.Shards+left[0].ShardCount()+left[1].ShardCount() != 12 {
 		t.Errorf("missing: %+v", m)
 	}
-	if err := left[0].Recover(within(t)); err != nil {
+	if err := left[0].Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	g.all("the cluster of two", func(n *node) bool { return ownsAll(n, "n4", "n5") && n.serves() })
+	g.waitAll("the cluster of two", func(n *node) bool { return ownsAll(n, "n4", "n5") && n.serves() })
 	after := left[1].Topology()
 	if after.ClusterID == before.ClusterID || after.ClusterID != left[0].Topology().ClusterID {
 		t.Errorf("cluster %s is %s now", before.ClusterID, after.ClusterID)
@@ -78,14 +78,14 @@ func TestRecover(t *testing.T) {
 			t.Errorf("shard %d: %+v is %+v now", i, p, after.Assignments[i])
 		}
 	}
-	if _, err := left[1].Propose(within(t), catalog.NewSettings("a", "b")); err != nil {
+	if _, err := left[1].Propose(testContext(t), catalog.NewSettings("a", "b")); err != nil {
 		t.Error(err)
 	}
 
 	o = g.options()
 	o.Join = []string{gossip(left[1].o)}
 	g.start(o)
-	g.all("a new node", func(n *node) bool { return ownsAll(n, "n4", "n5", "n6") })
+	g.waitAll("a new node", func(n *node) bool { return ownsAll(n, "n4", "n5", "n6") })
 
 	g.start(g.nodes[0].o)
 	g.wait("one of the lost nodes", func() bool { return ownsAll(g.nodes[6], "n1", "n4", "n5", "n6") && g.nodes[6].serves() })
@@ -98,20 +98,20 @@ func TestRecover(t *testing.T) {
 // vote and hears of no election, does not wait for ever when it leaves, and can go on alone.
 func TestRecoverLearner(t *testing.T) {
 	t.Parallel()
-	g := of(t, 2)
-	g.all("both nodes", func(n *node) bool { return ownsAll(n, "n1", "n2") })
+	g := startCluster(t, 2)
+	g.waitAll("both nodes", func(n *node) bool { return ownsAll(n, "n1", "n2") })
 	if d := g.nodes[1].Topology(); len(d.Voters) != 1 {
 		t.Fatalf("%d voters", len(d.Voters))
 	}
 	g.leader().stop()
 	left := g.up()[0]
 	g.wait("the loss of the leader", func() bool { return left.checkQuorumLost() == nil && len(left.Missing().Nodes) == 1 })
-	if err := left.Leave(within(t), false); err == nil {
+	if err := left.Leave(testContext(t), false); err == nil {
 		t.Error("it has left, and nobody could have heard it")
 	}
 	left.leaving.Store(false)
-	if err := left.Recover(within(t)); err != nil {
+	if err := left.Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	g.all("the cluster of one", func(n *node) bool { return ownsAll(n, left.o.Name) && n.serves() && n.ShardCount() == 12 })
+	g.waitAll("the cluster of one", func(n *node) bool { return ownsAll(n, left.o.Name) && n.serves() && n.ShardCount() == 12 })
 }

@@ -12,14 +12,14 @@ import (
 )
 
 // kept returns the options of a node that keeps a directory.
-func (g *group) kept(o Options) Options {
+func (g *group) withDir(o Options) Options {
 	o.Dir = g.t.TempDir()
 	return o
 }
 
 // again ends a node and returns its options to start it once more, on other ports if
 // moved. One that has founded the cluster does not do so again.
-func (g *group) again(n *node, moved bool) Options {
+func (g *group) restartOptions(n *node, moved bool) Options {
 	n.stop()
 	o := n.o
 	if up := g.up(); len(up) > 0 {
@@ -42,15 +42,15 @@ func (g *group) reboot(o Options) {
 func TestRestartWithDirectory(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	o := g.kept(g.options())
+	o := g.withDir(g.options())
 	o.Join, o.Expect = []string{gossip(o)}, 1
 	n := g.start(o)
-	if err := n.SetSettings(within(t), "maxmemory", "7"); err != nil {
+	if err := n.SetSettings(testContext(t), "maxmemory", "7"); err != nil {
 		t.Fatal(err)
 	}
 	was, before := n.id, n.Topology()
 	for i := range 2 {
-		o := g.again(n, true)
+		o := g.restartOptions(n, true)
 		if i == 1 { // nobody else can have let its last process serve
 			g.reboot(o)
 		}
@@ -70,18 +70,18 @@ func TestRestartWithDirectory(t *testing.T) {
 }
 
 // TestRestartOfAll: the power fails, and all nodes come back on ports that others had.
-func TestRestartOfAll(t *testing.T) {
+func TestRestartAllOnSwappedPorts(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(3, 3)
 	for i := range all {
-		all[i] = g.kept(all[i])
+		all[i] = g.withDir(all[i])
 	}
-	g.together(all...)
-	g.voters(3)
-	g.still()
+	g.startTogether(all...)
+	g.waitVoters(3)
+	g.pauseMoves()
 	for i, n := range g.nodes { // so that each waits for another one to take over, which is none any more
-		g.copyAt(n, g.nodes[(i+1)%3])
+		g.addReplica(n, g.nodes[(i+1)%3])
 	}
 	id := g.nodes[0].Topology().ClusterID
 	for _, n := range g.nodes {
@@ -95,10 +95,10 @@ func TestRestartOfAll(t *testing.T) {
 		all[i].Expect = 0
 		g.reboot(all[i])
 	}
-	g.together(all...)
+	g.startTogether(all...)
 	g.oneCluster(3)
-	g.voters(3)
-	g.all("a lease", (*node).serves)
+	g.waitVoters(3)
+	g.waitAll("a lease", (*node).serves)
 	if now := g.nodes[0].Topology().ClusterID; now != id {
 		t.Errorf("cluster %s was %s", now, id)
 	}
@@ -106,25 +106,25 @@ func TestRestartOfAll(t *testing.T) {
 
 // TestComesBackWithoutDirectory: under its name it is the same member, with another
 // raft id, and the old one is put out of the group.
-func TestComesBackWithoutDirectory(t *testing.T) {
+func TestRestartWithoutDirectory(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	n := g.nodes[2]
 	was, number := n.id, n.Topology().Self
-	o := g.again(n, true)
+	o := g.restartOptions(n, true)
 	n = g.start(o)
 	if n.id.ID != was.ID || n.id.RaftID == was.RaftID || n.Topology().Self != number {
 		t.Errorf("%+v was %+v, number %d was %d", n.id, was, n.Topology().Self, number)
 	}
 	g.oneCluster(3)
-	g.replaced(was, n.id)
+	g.awaitReplacement(was, n.id)
 }
 
 // replaced waits until one replica has the place of another in a group of three.
-func (g *group) replaced(old, now identity) {
+func (g *group) awaitReplacement(old, now identity) {
 	g.t.Helper()
-	g.all("another replica in place of one that is lost", func(m *node) bool {
+	g.waitAll("another replica in place of one that is lost", func(m *node) bool {
 		conf := m.store.raftStatus().Conf
 		return !conf.Contains(old.RaftID) && conf.IsVoter(now.RaftID) && len(conf.Voters) == 3
 	})
@@ -134,20 +134,20 @@ func (g *group) replaced(old, now identity) {
 // is gone does not continue the log.
 func TestLostLog(t *testing.T) {
 	t.Parallel()
-	g := of(t, 2)
-	o := g.kept(g.joiner())
+	g := startCluster(t, 2)
+	o := g.withDir(g.joiner())
 	n := g.start(o)
-	g.voters(3)
+	g.waitVoters(3)
 	was := n.id
 	n.stop()
 	if err := os.RemoveAll(filepath.Join(o.Dir, logDir)); err != nil {
 		t.Fatal(err)
 	}
-	n = g.start(g.again(n, false))
+	n = g.start(g.restartOptions(n, false))
 	if n.id.ID != was.ID || n.id.RaftID == was.RaftID {
 		t.Errorf("%+v was %+v", n.id, was)
 	}
-	g.replaced(was, n.id)
+	g.awaitReplacement(was, n.id)
 	was = n.id
 	n.stop()
 	if err := os.Remove(filepath.Join(o.Dir, identityFile)); err != nil {
@@ -163,11 +163,11 @@ func TestLostLog(t *testing.T) {
 
 // TestFoundingCutShort: a node that ended after it had begun a group, and before there
 // was a cluster in it, is as good as new.
-func TestFoundingCutShort(t *testing.T) {
+func TestInterruptedBootstrap(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	g.found()
-	o := g.kept(g.joiner())
+	g.bootstrap()
+	o := g.withDir(g.joiner())
 	id, h, err := openNodeDir(&o)
 	if err != nil {
 		t.Fatal(err)
@@ -190,37 +190,37 @@ func TestFoundingCutShort(t *testing.T) {
 // TestLostData: the catalog knows since when and how much is lost, and people are told.
 func TestLostData(t *testing.T) {
 	t.Parallel()
-	g := of(t, 3)
-	g.voters(3)
+	g := startCluster(t, 3)
+	g.waitVoters(3)
 	n := g.nodes[0]
 	n.mu.Lock()
 	for i := range 12 {
 		n.loads = append(n.loads, catalog.ShardLoad{Shard: i, Keys: int64(100 + i)})
 	}
 	n.mu.Unlock()
-	g.all("reported keys", func(m *node) bool {
-		r, complete := m.Report(within(t))
+	g.waitAll("reported keys", func(m *node) bool {
+		r, complete := m.Report(testContext(t))
 		return complete && len(r.Keys) == 12 && r.Keys[11] == 111
 	})
 	// Those who may lead next know it soon: it is the leader that ends.
 	for _, m := range g.nodes[1:] {
 		g.wait("what is shared", func() bool { r := m.leaderReport(); return r.Keys[11] == 111 })
 	}
-	g.start(g.again(n, false))
+	g.start(g.restartOptions(n, false))
 	primary := func(d *topology.Topology, lost bool) bool {
 		return slices.IndexFunc(d.Assignments, func(p topology.Assignment) bool { return (p.LostKeys > 0 && p.LostAt > 0) != lost }) < 0
 	}
-	g.all("the loss", func(m *node) bool { return primary(m.Topology(), true) })
+	g.waitAll("the loss", func(m *node) bool { return primary(m.Topology(), true) })
 	for _, m := range g.up() {
-		g.wait("words about the loss", func() bool { return m.log.has("data was lost") && m.log.has("keys=1266") })
+		g.wait("words about the loss", func() bool { return m.log.contains("data was lost") && m.log.contains("keys=1266") })
 	}
 }
 
 // TestLostDataOfAll: if all nodes end at once, those with a directory know.
-func TestLostDataOfAll(t *testing.T) {
+func TestLostDataAfterFullRestart(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	o := g.kept(g.options())
+	o := g.withDir(g.options())
 	o.Join, o.Expect = []string{gossip(o)}, 1
 	n := g.start(o)
 	n.mu.Lock()
@@ -231,7 +231,7 @@ func TestLostDataOfAll(t *testing.T) {
 		b, err := os.ReadFile(name)
 		return err == nil && strings.Contains(string(b), "77")
 	})
-	n = g.start(g.again(n, false))
+	n = g.start(g.restartOptions(n, false))
 	if p := n.Topology().Assignments[2]; p.LostKeys != 77 || p.LostAt == 0 {
 		t.Errorf("%+v", p)
 	}
@@ -248,22 +248,22 @@ func TestLostDataOfAll(t *testing.T) {
 // TestNobodyRemembers: two of three nodes come back without what they knew, and wait for
 // the third, which alone remembers the cluster. Once that has forgotten it too, they found
 // one anew, and not before.
-func TestNobodyRemembers(t *testing.T) {
+func TestNewClusterOnlyWhenAllStateIsLost(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(3, 3)
-	g.together(all...)
-	g.voters(3)
+	g.startTogether(all...)
+	g.waitVoters(3)
 	was := g.nodes[0].Topology().ClusterID
 	for _, n := range g.nodes[:2] {
 		n.stop()
 	}
 	early, started := []*node{newNode(all[0]), newNode(all[1])}, make(chan error, 2)
 	for _, n := range early {
-		go func() { started <- n.boot(within(t)) }()
+		go func() { started <- n.boot(testContext(t)) }()
 	}
 	for _, n := range early {
-		g.wait("words about the leader that is missing", func() bool { return n.log.has("no leader") })
+		g.wait("words about the leader that is missing", func() bool { return n.log.contains("no leader") })
 	}
 	if len(started) > 0 {
 		t.Fatal("there is a cluster, beside the one that the third node remembers")
@@ -285,13 +285,13 @@ func TestNobodyRemembers(t *testing.T) {
 
 // TestOneRemembers: a node whose log has a cluster that can never have a leader again, as
 // the others have lost theirs, says what to do, and then they are one cluster.
-func TestOneRemembers(t *testing.T) {
+func TestRecoverFromOnlyLog(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
 	all := g.expecting(3, 3)
-	all[0] = g.kept(all[0])
-	g.together(all...)
-	g.voters(3)
+	all[0] = g.withDir(all[0])
+	g.startTogether(all...)
+	g.waitVoters(3)
 	for _, n := range g.nodes {
 		n.stop()
 	}
@@ -300,13 +300,13 @@ func TestOneRemembers(t *testing.T) {
 	for _, o := range all {
 		n := newNode(o)
 		again = append(again, n)
-		go func() { ended <- n.boot(within(t)) }()
+		go func() { ended <- n.boot(testContext(t)) }()
 	}
-	g.wait("words about what to do", func() bool { return again[0].log.has("troupe cluster recover") })
+	g.wait("words about what to do", func() bool { return again[0].log.contains("troupe cluster recover") })
 	if len(ended) > 0 {
 		t.Error("there is a cluster")
 	}
-	if err := again[0].log.waits.Load().Recover(within(t)); err != nil {
+	if err := again[0].log.pending.Load().Recover(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	for range all {

@@ -27,7 +27,7 @@ const deadline = 40 * time.Second
 // TestMain lets many tests run at once.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if err := flag.Set("test.parallel", atOnce); err != nil {
+	if err := flag.Set("test.parallel", parallelTests); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())
@@ -68,9 +68,9 @@ func freeSpan() int {
 
 // logs keeps what is logged, and said to people.
 type logs struct {
-	mu    sync.Mutex
-	text  bytes.Buffer
-	waits atomic.Pointer[PendingNode] // who said something last
+	mu      sync.Mutex
+	text    bytes.Buffer
+	pending atomic.Pointer[PendingNode] // who said something last
 }
 
 func (l *logs) Write(b []byte) (int, error) {
@@ -79,12 +79,12 @@ func (l *logs) Write(b []byte) (int, error) {
 	return l.text.Write(b)
 }
 
-func (l *logs) say(w PendingNode, what string) {
-	l.waits.Store(&w)
+func (l *logs) progress(w PendingNode, what string) {
+	l.pending.Store(&w)
 	fmt.Fprintln(l, "say:", what)
 }
 
-func (l *logs) has(text string) bool {
+func (l *logs) contains(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Contains(l.text.String(), text)
@@ -103,14 +103,14 @@ type node struct {
 	o   Options
 	log *logs
 
-	mu        sync.Mutex
-	epochs    []uint64
-	until     time.Duration
-	settings  map[string]string
-	suspected map[topology.MemberNumber]bool
-	loads     []catalog.ShardLoad
-	moves     []Move
-	deposed   bool
+	mu         sync.Mutex
+	epochs     []uint64
+	until      time.Duration
+	settings   map[string]string
+	suspected  map[topology.MemberNumber]bool
+	loads      []catalog.ShardLoad
+	moves      []Move
+	superseded bool
 }
 
 func newGroup(t testing.TB) *group {
@@ -141,18 +141,18 @@ func (n *node) boot(ctx context.Context) (err error) {
 	o := n.o
 	o.Logger = slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelInfo}))
 	o.System = system.New(o.Logger)
-	o.Progress = n.log.say
+	o.Progress = n.log.progress
 	if n.Cluster, err = Start(ctx, o); err == nil {
-		n.Run(n.watch())
+		n.Run(n.recordingHooks())
 	}
 	return err
 }
 
 // watch are hooks that note what they are told.
-func (n *node) watch() Hooks {
+func (n *node) recordingHooks() Hooks {
 	return Hooks{
 		TopologyChanged: func(d *topology.Topology) {
-			if disk, ok := n.o.Disk.(*memory); ok {
+			if disk, ok := n.o.Disk.(*fakeDisk); ok {
 				disk.follow(d)
 			}
 			n.mu.Lock()
@@ -182,7 +182,7 @@ func (n *node) watch() Hooks {
 		Superseded: func() {
 			n.mu.Lock()
 			defer n.mu.Unlock()
-			n.deposed = true
+			n.superseded = true
 		},
 		Settings: func(pairs []string) {
 			n.mu.Lock()
@@ -194,10 +194,10 @@ func (n *node) watch() Hooks {
 	}
 }
 
-func (n *node) isDeposed() bool {
+func (n *node) isSuperseded() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.deposed
+	return n.superseded
 }
 
 // serves tells whether the node may serve its shards now.
@@ -209,7 +209,7 @@ func (n *node) lease() time.Duration {
 	return n.until
 }
 
-func within(t testing.TB) context.Context {
+func testContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), deadline)
 	t.Cleanup(cancel)
 	return ctx
@@ -218,7 +218,7 @@ func within(t testing.TB) context.Context {
 // start starts a node, which must become a member.
 func (g *group) start(o Options) *node {
 	g.t.Helper()
-	n, err := boot(within(g.t), g.t, o)
+	n, err := boot(testContext(g.t), g.t, o)
 	if err != nil {
 		g.t.Fatalf("%s: %v\n%s", o.Name, err, n.log.text.String())
 	}
@@ -239,7 +239,7 @@ func (n *node) stop() {
 }
 
 // found starts a node that founds a cluster alone.
-func (g *group) found() *node {
+func (g *group) bootstrap() *node {
 	g.t.Helper()
 	o := g.options()
 	o.Join, o.Expect = []string{gossip(o)}, 1
@@ -254,13 +254,13 @@ func (g *group) joiner() Options {
 }
 
 // together starts nodes at once, which must all become members.
-func (g *group) together(all ...Options) {
+func (g *group) startTogether(all ...Options) {
 	g.t.Helper()
 	started := make([]*node, len(all))
 	errs := make([]error, len(all))
 	var wait sync.WaitGroup
 	for i, o := range all {
-		wait.Go(func() { started[i], errs[i] = boot(within(g.t), g.t, o) })
+		wait.Go(func() { started[i], errs[i] = boot(testContext(g.t), g.t, o) })
 	}
 	wait.Wait()
 	for i, n := range started {
@@ -276,10 +276,10 @@ func (g *group) together(all ...Options) {
 }
 
 // of starts a cluster of n nodes.
-func of(t testing.TB, n int) *group {
+func startCluster(t testing.TB, n int) *group {
 	t.Helper()
 	g := newGroup(t)
-	g.found()
+	g.bootstrap()
 	for range n - 1 {
 		g.start(g.joiner())
 	}
@@ -304,7 +304,7 @@ func (g *group) wait(what string, ok func() bool) {
 
 // cut makes a node and the others not hear each other's control messages, or hear
 // them again.
-func (g *group) cut(one *node, off bool) {
+func (g *group) partition(one *node, off bool) {
 	for _, n := range g.nodes {
 		for _, ends := range [][2]*node{{n, one}, {one, n}} {
 			if addr := ends[1].transport.Addr(); n != one && off {
@@ -326,7 +326,7 @@ func (g *group) up() (up []*node) {
 }
 
 // all waits until something holds at all nodes that are up.
-func (g *group) all(what string, ok func(n *node) bool) {
+func (g *group) waitAll(what string, ok func(n *node) bool) {
 	g.t.Helper()
 	for _, n := range g.up() {
 		g.wait(what+" at "+n.o.Name, func() bool { return ok(n) })
@@ -334,9 +334,9 @@ func (g *group) all(what string, ok func(n *node) bool) {
 }
 
 // voters waits until all nodes see so many voters and a leader.
-func (g *group) voters(count int) {
+func (g *group) waitVoters(count int) {
 	g.t.Helper()
-	g.all(fmt.Sprint(count, " voters"), func(n *node) bool {
+	g.waitAll(fmt.Sprint(count, " voters"), func(n *node) bool {
 		d := n.Topology()
 		return d.Leader != 0 && len(d.Voters) == count
 	})

@@ -117,8 +117,8 @@ func TestRefusedChanges(t *testing.T) {
 		{follower, []Change{{AddLearner, 4}}, &NotLeaderError{l.id}},
 	} {
 		_, err := c.on.r.ProposeConf(c.changes...)
-		var not *NotLeaderError
-		if !errors.Is(err, c.err) && !(errors.As(err, &not) && not.Leader == l.id && c.on == follower) {
+		var notLeader *NotLeaderError
+		if !errors.Is(err, c.err) && !(errors.As(err, &notLeader) && notLeader.Leader == l.id && c.on == follower) {
 			t.Errorf("%v: %v", c.changes, err)
 		}
 	}
@@ -183,7 +183,7 @@ func TestReadAfterRestart(t *testing.T) {
 }
 
 // TestReadOfLearner: the same, for a question that arrives at the wrong moment.
-func TestReadOfLearner(t *testing.T) {
+func TestLearnerReadAfterRestart(t *testing.T) {
 	w := quiet(t, 1)
 	w.add().start(false)
 	w.changeTo(Change{AddLearner, 2})
@@ -191,13 +191,13 @@ func TestReadOfLearner(t *testing.T) {
 	n := w.nodes[1]
 	n.crash()
 	n.start(false)
-	question, err := proto.Marshal(&pb.Message{Type: pb.MsgReadIndex.Enum(), From: proto.Uint64(2), To: proto.Uint64(1),
+	request, err := proto.Marshal(&pb.Message{Type: pb.MsgReadIndex.Enum(), From: proto.Uint64(2), To: proto.Uint64(1),
 		Entries: []*pb.Entry{{Data: []byte("question")}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	answers := 0
-	for i := 0; i < 100 && answers == 0; i++ {
+	responses := 0
+	for i := 0; i < 100 && responses == 0; i++ {
 		if !n.r.HasReady() {
 			n.r.Tick()
 			continue
@@ -206,7 +206,7 @@ func TestReadOfLearner(t *testing.T) {
 		for _, msg := range slices.Concat(rd.BeforeSave, rd.AfterSave) {
 			m := &pb.Message{}
 			if proto.Unmarshal(msg.Data, m) == nil && m.GetType() == pb.MsgReadIndexResp {
-				if answers++; m.GetIndex() < w.highest {
+				if responses++; m.GetIndex() < w.highest {
 					t.Fatalf("a read may go on at %d, %d was acknowledged", m.GetIndex(), w.highest)
 				}
 			}
@@ -217,11 +217,11 @@ func TestReadOfLearner(t *testing.T) {
 		if _, err := n.r.Advance(); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.r.Step(question); err != nil {
+		if err := n.r.Step(request); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if answers == 0 {
+	if responses == 0 {
 		t.Fatal("no answer")
 	}
 }
@@ -294,7 +294,7 @@ func TestDamagedState(t *testing.T) {
 }
 
 // TestSameSeedSameWorld: nothing in a replica depends on anything but its input.
-func TestSameSeedSameWorld(t *testing.T) {
+func TestDeterminism(t *testing.T) {
 	for seed := uint64(1); seed <= 8; seed++ {
 		a, b := newWorld(t, seed, faultsOf(seed)), newWorld(t, seed, faultsOf(seed))
 		for range 1500 {
@@ -332,7 +332,7 @@ func messages(f *testing.F) [][]byte {
 
 // FuzzAdmit: any bytes are refused or admitted, without a panic. Messages that are
 // well formed and lie are beyond it: replicas trust each other.
-func FuzzAdmit(f *testing.F) {
+func FuzzValidate(f *testing.F) {
 	for _, m := range messages(f) {
 		f.Add(m)
 	}

@@ -49,7 +49,7 @@ func (w *world) step() {
 		n.read()
 	}
 	n.work()
-	w.damage()
+	w.injectFaults()
 	if w.chance(w.f.change) {
 		w.change()
 	}
@@ -58,12 +58,12 @@ func (w *world) step() {
 func (n *node) propose() {
 	data := fmt.Sprintf("p%d", n.w.proposed)
 	ticket, err := n.r.Propose([]byte(data))
-	var not *NotLeaderError
+	var notLeader *NotLeaderError
 	switch {
 	case err == nil:
 		n.w.proposed++
 		n.pending[ticket] = pending{data: data}
-	case !errors.As(err, &not) && !errors.Is(err, ErrOverloaded):
+	case !errors.As(err, &notLeader) && !errors.Is(err, ErrOverloaded):
 		n.w.fail("node %d: %v", n.id, err)
 	}
 }
@@ -75,7 +75,7 @@ func (n *node) read() {
 }
 
 // damage crashes, pauses and cuts off nodes.
-func (w *world) damage() {
+func (w *world) injectFaults() {
 	if n := w.pick(); n.r != nil && w.chance(w.f.crash) {
 		n.crash()
 	}

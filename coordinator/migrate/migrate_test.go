@@ -18,7 +18,7 @@ var (
 	aborted   = topology.Assignment{Primary: 1, Epoch: 5, LostAt: 3}
 )
 
-func TestJudge(t *testing.T) {
+func TestOutcomeOf(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		now  topology.Assignment
@@ -44,25 +44,25 @@ func TestJudge(t *testing.T) {
 }
 
 // say describes actions.
-func say(actions []Action) string {
-	var words []string
+func describe(actions []Action) string {
+	var parts []string
 	for _, a := range actions {
 		switch a := a.(type) {
 		case Send:
 			kind := map[FrameKind]string{FrameChunk: "chunk", FrameAck: "ack", FrameReady: "ready", FrameRefuse: "refuse"}[a.Frame.Kind]
-			words = append(words, fmt.Sprint(kind, " ", a.Frame.Seq))
+			parts = append(parts, fmt.Sprint(kind, " ", a.Frame.Seq))
 		case ProposeAbort:
-			words = append(words, "abort: "+a.Reason)
+			parts = append(parts, "abort: "+a.Reason)
 		default:
-			words = append(words, strings.TrimPrefix(fmt.Sprintf("%T", a), "migrate."))
+			parts = append(parts, strings.TrimPrefix(fmt.Sprintf("%T", a), "migrate."))
 		}
 	}
-	return strings.Join(words, ", ")
+	return strings.Join(parts, ", ")
 }
 
 func expect(t *testing.T, what string, actions []Action, want string) {
 	t.Helper()
-	if got := say(actions); got != want {
+	if got := describe(actions); got != want {
 		t.Errorf("%s: %q, want %q", what, got, want)
 	}
 }
@@ -73,13 +73,13 @@ func frame(kind FrameKind, seq uint64) *Frame {
 
 func left(n int) engine.Progress { return engine.Progress{Remaining: n} }
 
-const much = 100_000 // left of an export
+const plenty = 100_000 // left of an export
 
-func TestSourceToTheEnd(t *testing.T) {
+func TestSourceCompletesMove(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	expect(t, "begin", s.Begin(0), "BeginExport, ExportChunk")
-	expect(t, "a chunk", s.Chunk([]byte("0"), false, nil, left(much), 1), "chunk 0, ExportChunk")
-	expect(t, "nothing just now", s.Chunk(nil, false, nil, left(much), 2), "")
+	expect(t, "a chunk", s.Chunk([]byte("0"), false, nil, left(plenty), 1), "chunk 0, ExportChunk")
+	expect(t, "nothing just now", s.Chunk(nil, false, nil, left(plenty), 2), "")
 	expect(t, "too early", s.Tick(3, 0), "")
 	expect(t, "ask again", s.Tick(2+PollInterval, 0), "ExportChunk")
 	expect(t, "little left", s.Chunk([]byte("1"), false, nil, left(0), 10), "chunk 1, Seal, ExportChunk")
@@ -98,11 +98,11 @@ func TestSourceToTheEnd(t *testing.T) {
 	expect(t, "afterwards", s.Assigned(aborted, 301), "")
 }
 
-func TestSourceSendsAgain(t *testing.T) {
+func TestSourceResends(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
-	s.Chunk([]byte("0"), false, nil, left(much), 0)
-	s.Chunk([]byte("1"), false, nil, left(much), 100)
+	s.Chunk([]byte("0"), false, nil, left(plenty), 0)
+	s.Chunk([]byte("1"), false, nil, left(plenty), 100)
 	expect(t, "too early", s.Tick(ResendAfter-1, 0), "")
 	expect(t, "in time", s.Tick(ResendAfter, 0), "chunk 0, chunk 1")
 	expect(t, "once", s.Tick(ResendAfter+1, 0), "")
@@ -114,8 +114,8 @@ func TestSourceWindow(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	actions := s.Begin(0)
 	n := 0
-	for strings.HasSuffix(say(actions), "ExportChunk") {
-		actions = s.Chunk(make([]byte, 100), false, nil, left(much), 1)
+	for strings.HasSuffix(describe(actions), "ExportChunk") {
+		actions = s.Chunk(make([]byte, 100), false, nil, left(plenty), 1)
 		n++
 	}
 	if n != Window {
@@ -124,18 +124,18 @@ func TestSourceWindow(t *testing.T) {
 	expect(t, "room", s.Frame(frame(FrameAck, 1), 2), "ExportChunk")
 	s = NewSource(0, moving, 0)
 	s.Begin(0)
-	expect(t, "large", s.Chunk(make([]byte, WindowBytes), false, nil, left(much), 1), "chunk 0")
+	expect(t, "large", s.Chunk(make([]byte, WindowBytes), false, nil, left(plenty), 1), "chunk 0")
 }
 
-func TestSourceGivesUp(t *testing.T) {
+func TestSourceAborts(t *testing.T) {
 	begin := func() *Source {
 		s := NewSource(0, moving, 0)
 		s.Begin(0)
-		s.Chunk([]byte("0"), false, nil, left(much), 1)
+		s.Chunk([]byte("0"), false, nil, left(plenty), 1)
 		return s
 	}
 	s := begin()
-	expect(t, "a defect", s.Chunk(nil, false, errors.New("why"), left(much), 2), "abort: why")
+	expect(t, "a defect", s.Chunk(nil, false, errors.New("why"), left(plenty), 2), "abort: why")
 	expect(t, "again", s.Tick(2+ProposeInterval, 0), "abort: why")
 	expect(t, "no frame changes that", s.Frame(frame(FrameAck, 1), 3), "")
 	expect(t, "aborted", s.Assigned(aborted, 4), "Unseal")
@@ -175,18 +175,18 @@ func TestSourceGivesUp(t *testing.T) {
 
 // More changes than are sent hold the shard's clients back for moments; so they do at last
 // if it changes so fast that never little is left.
-func TestSourceBehind(t *testing.T) {
+func TestSourceThrottles(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
 	chunk := func(left, behind int, now int64) []Action {
 		return s.Chunk([]byte("x"), false, nil, engine.Progress{Remaining: left, PendingBytes: behind}, now)
 	}
-	expect(t, "much", chunk(much, ThrottleBacklog, 1), "chunk 0, ExportChunk")
-	expect(t, "too much", chunk(much, ThrottleBacklog+1, 2), "chunk 1, Seal, ExportChunk")
-	expect(t, "still much", chunk(much, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
-	expect(t, "less", chunk(much, ThrottleBacklog/2, 4), "chunk 3, Resume, ExportChunk")
+	expect(t, "much", chunk(plenty, ThrottleBacklog, 1), "chunk 0, ExportChunk")
+	expect(t, "too much", chunk(plenty, ThrottleBacklog+1, 2), "chunk 1, Seal, ExportChunk")
+	expect(t, "still much", chunk(plenty, ThrottleBacklog/2+1, 3), "chunk 2, ExportChunk")
+	expect(t, "less", chunk(plenty, ThrottleBacklog/2, 4), "chunk 3, Resume, ExportChunk")
 	s.Frame(frame(FrameAck, 4), 2+SealTimeout)
-	expect(t, "too much again", chunk(much, ThrottleBacklog+1, 2+SealTimeout), "chunk 4, Seal, ExportChunk")
+	expect(t, "too much again", chunk(plenty, ThrottleBacklog+1, 2+SealTimeout), "chunk 4, Seal, ExportChunk")
 	expect(t, "it was not sealed all the time", s.Tick(3+SealTimeout, ThrottleBacklog), "")
 	expect(t, "less", s.Tick(4+SealTimeout, 0), "Resume")
 	expect(t, "changes only", chunk(0, SealBelow+1, 5001), "chunk 5, ExportChunk")
@@ -194,10 +194,10 @@ func TestSourceBehind(t *testing.T) {
 }
 
 // Nobody is held back for a target that is silent; the changes that wait for it are bounded.
-func TestSourceSilence(t *testing.T) {
+func TestSourceUnresponsiveTarget(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
-	s.Chunk([]byte("x"), false, nil, left(much), 1)
+	s.Chunk([]byte("x"), false, nil, left(plenty), 1)
 	expect(t, "too much", s.Tick(2, ThrottleBacklog+1), "Seal")
 	expect(t, "silence", s.Tick(1+ResendAfter, ThrottleBacklog+1), "chunk 0, Resume")
 	expect(t, "much", s.Tick(2+ResendAfter, MaxBacklog), "")
@@ -205,7 +205,7 @@ func TestSourceSilence(t *testing.T) {
 }
 
 // What sagas hold for long is waited for with the shard sealed.
-func TestSourceHeld(t *testing.T) {
+func TestSourceLockedKeys(t *testing.T) {
 	s := NewSource(0, moving, 0)
 	s.Begin(0)
 	s.Chunk([]byte("x"), false, nil, left(1), 1)

@@ -29,7 +29,7 @@ type world struct {
 	assigned  topology.Assignment
 	versions  []topology.Assignment // each assignment there was
 	proposals []func()
-	flying    []flight
+	inFlight  []packet
 	calm      bool // nothing goes wrong any more
 	cut       bool // the link is down
 
@@ -42,16 +42,16 @@ type world struct {
 
 // node is one process.
 type node struct {
-	number topology.MemberNumber
-	e      *engine.Engine
-	source *Source
-	target *Target
-	seen   int      // version of the assignment that it knows
-	todo   []Action // on its shard, in order
-	life   int      // its process
+	number      topology.MemberNumber
+	e           *engine.Engine
+	source      *Source
+	target      *Target
+	seen        int      // version of the assignment that it knows
+	todo        []Action // on its shard, in order
+	incarnation int      // its process
 }
 
-type flight struct {
+type packet struct {
 	to    topology.MemberNumber
 	bytes []byte
 }
@@ -67,20 +67,20 @@ func newWorld(t *testing.T, seed uint64, table *command.Table, run []engine.Hand
 	return w
 }
 
-type quiet struct{}
+type nopEffects struct{}
 
-func (quiet) Notify(int, engine.Class, string, []byte) {}
-func (quiet) Respond(*engine.SagaResponse)             {}
+func (nopEffects) Notify(int, engine.Class, string, []byte) {}
+func (nopEffects) Respond(*engine.SagaResponse)             {}
 
 // boot starts a node's process, whose shard is closed and empty.
 func (w *world) boot(n *node) {
 	n.e = engine.New(engine.Options{
-		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.run, Effects: quiet{}, Config: engine.DefaultConfig(),
+		Slots: slot.Count, Seed: w.rand.Uint64(), Handlers: w.run, Effects: nopEffects{}, Config: engine.DefaultConfig(),
 	})
-	n.e.SetCoordinators(0, quiet{})
+	n.e.SetCoordinators(0, nopEffects{})
 	n.e.Close()
 	n.source, n.target, n.todo = nil, nil, nil
-	n.life++
+	n.incarnation++
 }
 
 // The catalog.
@@ -151,13 +151,13 @@ func (w *world) learn(n *node, version int) {
 	n.seen = version
 	p := w.versions[version]
 	if n.source != nil {
-		w.carry(n, n.source.Assigned(p, w.now))
+		w.dispatch(n, n.source.Assigned(p, w.now))
 		if n.source.Done() {
 			n.source = nil
 		}
 	}
 	if n.target != nil {
-		w.carry(n, n.target.Assigned(p))
+		w.dispatch(n, n.target.Assigned(p))
 		if err := n.target.Err(); err != nil {
 			w.t.Fatal(err)
 		}
@@ -170,10 +170,10 @@ func (w *world) learn(n *node, version int) {
 	case p.MoveID != 0 && p.Primary == n.number && n.source == nil:
 		w.reopen(n, p)
 		n.source = NewSource(0, p, w.now)
-		w.carry(n, n.source.Begin(w.now))
+		w.dispatch(n, n.source.Begin(w.now))
 	case p.MoveID != 0 && p.MoveTarget == n.number && n.target == nil:
 		n.target = NewTarget(0, p)
-		w.carry(n, n.target.Begin())
+		w.dispatch(n, n.target.Begin())
 	case p.Primary == n.number:
 		w.reopen(n, p)
 	}
@@ -187,7 +187,7 @@ func (w *world) reopen(n *node, p topology.Assignment) {
 }
 
 // carry takes actions on: those on the shard later, in order.
-func (w *world) carry(n *node, actions []Action) {
+func (w *world) dispatch(n *node, actions []Action) {
 	for _, a := range actions {
 		switch a := a.(type) {
 		case Send:
@@ -209,23 +209,23 @@ func (w *world) send(to topology.MemberNumber, bytes []byte) {
 	if w.cut || !w.calm && w.rand.Intn(8) == 0 {
 		return
 	}
-	w.flying = append(w.flying, flight{to, bytes})
+	w.inFlight = append(w.inFlight, packet{to, bytes})
 	if !w.calm && w.rand.Intn(8) == 0 {
-		w.flying = append(w.flying, flight{to, bytes})
+		w.inFlight = append(w.inFlight, packet{to, bytes})
 	}
 }
 
 // deliver brings one frame, mostly the oldest.
 func (w *world) deliver() {
-	if len(w.flying) == 0 {
+	if len(w.inFlight) == 0 {
 		return
 	}
 	i := 0
 	if !w.calm && w.rand.Intn(4) == 0 {
-		i = w.rand.Intn(len(w.flying))
+		i = w.rand.Intn(len(w.inFlight))
 	}
-	f := w.flying[i]
-	w.flying = slices.Delete(w.flying, i, i+1)
+	f := w.inFlight[i]
+	w.inFlight = slices.Delete(w.inFlight, i, i+1)
 	frame, err := Parse(f.bytes)
 	if err != nil {
 		w.t.Fatal(err)
@@ -233,9 +233,9 @@ func (w *world) deliver() {
 	n := w.nodes[f.to]
 	switch {
 	case frame.Kind == FrameChunk && n.target != nil:
-		w.carry(n, n.target.Frame(&frame))
+		w.dispatch(n, n.target.Frame(&frame))
 	case frame.Kind != FrameChunk && n.source != nil:
-		w.carry(n, n.source.Frame(&frame, w.now))
+		w.dispatch(n, n.source.Frame(&frame, w.now))
 	}
 }
 
@@ -256,7 +256,7 @@ func (w *world) work(n *node) {
 			if w.rand.Intn(10) == 0 {
 				p.PendingBytes += ThrottleBacklog // as if clients wrote faster
 			}
-			w.carry(n, n.source.Chunk(chunk, done, nil, p, w.now))
+			w.dispatch(n, n.source.Chunk(chunk, done, nil, p, w.now))
 		}
 	case Seal:
 		n.e.Seal()
@@ -273,7 +273,7 @@ func (w *world) work(n *node) {
 	case ImportChunk:
 		err := n.e.ImportChunk(a.Chunk)
 		if n.target != nil && n.target.importing {
-			w.carry(n, n.target.Imported(n.e.ImportComplete(), err))
+			w.dispatch(n, n.target.Imported(n.e.ImportComplete(), err))
 		}
 	case Open:
 		if err := n.e.EndImport(0); err != nil {
@@ -297,53 +297,53 @@ func (w *world) settle(n *node) {
 func (w *world) client(n *node) {
 	w.clients++
 	key := fmt.Sprint("key ", w.rand.Intn(40))
-	words := []string{"GET", key}
+	argv := []string{"GET", key}
 	if w.rand.Intn(3) > 0 {
-		words = []string{"SET", key, strconv.Itoa(w.clients)}
+		argv = []string{"SET", key, strconv.Itoa(w.clients)}
 	} else if w.rand.Intn(4) == 0 {
-		words = []string{"~del", key}
+		argv = []string{"~del", key}
 	}
 	var args [][]byte
-	for _, word := range words {
-		args = append(args, []byte(word))
+	for _, arg := range argv {
+		args = append(args, []byte(arg))
 	}
-	info := w.table.Internal(words[0])
+	info := w.table.Internal(argv[0])
 	if info == nil {
 		info, _ = w.table.Resolve(args)
 	}
-	life, out := n.life, &reply.Writer{}
+	incarnation, out := n.incarnation, &reply.Writer{}
 	r := &engine.Request{Cmd: info, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: w.now}
 	r.Done = func() {
-		if r.Refused || n.life != life {
+		if r.Refused || n.incarnation != incarnation {
 			return
 		}
-		w.answered(n, words, string(out.Buf))
+		w.checkReply(n, argv, string(out.Buf))
 	}
 	if !n.e.Handle(r) {
 		r.Done()
 	}
 }
 
-func (w *world) answered(n *node, words []string, answer string) {
+func (w *world) checkReply(n *node, argv []string, got string) {
 	if w.assigned.Primary != n.number && n.seen == len(w.versions)-1 {
 		w.t.Fatalf("node %d answers, and knows that it is not the owner", n.number)
 	}
-	was, there := w.model[words[1]]
-	switch words[0] {
+	was, exists := w.model[argv[1]]
+	switch argv[0] {
 	case "SET":
-		w.model[words[1]] = words[2]
+		w.model[argv[1]] = argv[2]
 	case "~del":
-		delete(w.model, words[1])
-		if want := map[bool]string{true: ":1\r\n", false: ":0\r\n"}[there]; answer != want {
-			w.t.Fatalf("node %d: %q has %q, want %q", n.number, words, answer, want)
+		delete(w.model, argv[1])
+		if want := map[bool]string{true: ":1\r\n", false: ":0\r\n"}[exists]; got != want {
+			w.t.Fatalf("node %d: %q has %q, want %q", n.number, argv, got, want)
 		}
 	default:
 		want := "$-1\r\n"
-		if there {
+		if exists {
 			want = fmt.Sprintf("$%d\r\n%s\r\n", len(was), was)
 		}
-		if answer != want {
-			w.t.Fatalf("node %d: %q has %q, want %q", n.number, words, answer, want)
+		if got != want {
+			w.t.Fatalf("node %d: %q has %q, want %q", n.number, argv, got, want)
 		}
 	}
 }
@@ -364,7 +364,7 @@ func (w *world) step() {
 		w.now += int64(w.rand.Intn(20))
 		n.e.Tick(w.now)
 		if n.source != nil {
-			w.carry(n, n.source.Tick(w.now, int(n.e.ExportPendingBytes.Load())))
+			w.dispatch(n, n.source.Tick(w.now, int(n.e.ExportPendingBytes.Load())))
 		}
 	case k < 91:
 		if len(w.proposals) > 0 {
@@ -379,14 +379,14 @@ func (w *world) step() {
 	case w.calm:
 	case k < 97:
 		w.cut = !w.cut
-		w.flying = nil
+		w.inFlight = nil
 		if !w.cut {
-			w.linked()
+			w.reconnect()
 		}
 	case k < 98:
 		w.now += int64(w.rand.Intn(1500)) // a pause
 		if n.source != nil && w.rand.Intn(3) == 0 {
-			w.carry(n, n.source.Suspected(w.now)) // rightly or not
+			w.dispatch(n, n.source.Suspected(w.now)) // rightly or not
 		}
 	default:
 		if w.rand.Intn(12) == 0 {
@@ -398,23 +398,23 @@ func (w *world) step() {
 	}
 }
 
-func (w *world) linked() {
+func (w *world) reconnect() {
 	for _, n := range w.nodes[1:] {
 		if n.source != nil {
-			w.carry(n, n.source.Reconnected(w.now))
+			w.dispatch(n, n.source.Reconnected(w.now))
 		}
 		if n.target != nil {
-			w.carry(n, n.target.Reconnected())
+			w.dispatch(n, n.target.Reconnected())
 		}
 	}
 }
 
 // end lets everything come to rest, and checks that all is well.
-func (w *world) end() {
+func (w *world) finish() {
 	w.calm = true
 	if w.cut {
 		w.cut = false
-		w.linked()
+		w.reconnect()
 	}
 	for range 100_000 {
 		w.step()
@@ -429,17 +429,17 @@ func (w *world) end() {
 }
 
 func (w *world) check() {
-	owner, other := w.nodes[w.assigned.Primary], w.nodes[3-w.assigned.Primary]
-	if !owner.serves() || !other.e.Closed() {
-		w.t.Fatalf("the owner serves: %v, the other is closed: %v", owner.serves(), other.e.Closed())
+	primary, other := w.nodes[w.assigned.Primary], w.nodes[3-w.assigned.Primary]
+	if !primary.serves() || !other.e.Closed() {
+		w.t.Fatalf("the owner serves: %v, the other is closed: %v", primary.serves(), other.e.Closed())
 	}
-	if owner.e.Epoch() != w.assigned.Epoch {
-		w.t.Fatalf("it serves under the epoch %d, not %d", owner.e.Epoch(), w.assigned.Epoch)
+	if primary.e.Epoch() != w.assigned.Epoch {
+		w.t.Fatalf("it serves under the epoch %d, not %d", primary.e.Epoch(), w.assigned.Epoch)
 	}
 	for range 200 {
-		w.client(owner)
+		w.client(primary)
 	}
-	if n := owner.e.KS.Len(0); n != len(w.model) {
+	if n := primary.e.KS.Len(0); n != len(w.model) {
 		w.t.Fatalf("%d keys, want %d", n, len(w.model))
 	}
 }
@@ -469,7 +469,7 @@ func TestSimulation(t *testing.T) {
 					w.step()
 				}
 			}
-			w.end()
+			w.finish()
 			commits, aborts, crashes = commits+w.commits, aborts+w.aborts, crashes+w.crashes
 		})
 		if !ok {

@@ -25,11 +25,11 @@ type flood struct {
 	target   *Target
 	now      int64
 	todo     []Action // of the source, on its shard
-	road     [][]byte // chunks on their way
-	waits    int      // clients whose command is held back
+	inFlight [][]byte // chunks on their way
+	blocked  int      // clients whose command is held back
 	writes   int
 	wrote    int64 // when the last write was done
-	over     bool
+	done     bool
 }
 
 const (
@@ -50,9 +50,9 @@ func newFlood(t *testing.T, keys, size int) *flood {
 	f.set, _ = table.Resolve([][]byte{[]byte("SET"), []byte("k"), []byte("v")})
 	for _, e := range []**engine.Engine{&f.from, &f.to} {
 		*e = engine.New(engine.Options{
-			Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands), Effects: quiet{}, Config: engine.DefaultConfig(),
+			Slots: slot.Count, Seed: 1, Handlers: engine.Handlers(table, commands), Effects: nopEffects{}, Config: engine.DefaultConfig(),
 		})
-		(*e).SetCoordinators(0, quiet{})
+		(*e).SetCoordinators(0, nopEffects{})
 	}
 	f.to.Close()
 	for range keys {
@@ -63,7 +63,7 @@ func newFlood(t *testing.T, keys, size int) *flood {
 
 // write has a client write to the next key, unless all of them are held back.
 func (f *flood) write() {
-	if f.waits == floodClients {
+	if f.blocked == floodClients {
 		return
 	}
 	name := []byte(fmt.Sprint("key ", f.writes*7919%f.keys))
@@ -74,30 +74,30 @@ func (f *flood) write() {
 		Out: &reply.Writer{}, Now: f.now,
 	}
 	r.Done = func() {
-		f.waits--
+		f.blocked--
 		f.wrote = f.now
 	}
-	if f.waits++; !f.from.Handle(r) {
+	if f.blocked++; !f.from.Handle(r) {
 		r.Done()
 	}
 }
 
-func (f *flood) carry(actions []Action) {
+func (f *flood) dispatch(actions []Action) {
 	for _, a := range actions {
 		switch a := a.(type) {
 		case Send:
 			if a.Frame.Kind == FrameChunk {
-				f.road = append(f.road, a.Frame.Body)
+				f.inFlight = append(f.inFlight, a.Frame.Body)
 			} else {
-				f.carry(f.source.Frame(&a.Frame, f.now))
+				f.dispatch(f.source.Frame(&a.Frame, f.now))
 			}
 		case ImportChunk:
 			err := f.to.ImportChunk(a.Chunk)
-			f.carry(f.target.Imported(f.to.ImportComplete(), err))
+			f.dispatch(f.target.Imported(f.to.ImportComplete(), err))
 		case BeginImport:
 			f.to.BeginImport(a.Move, shard.Makers())
 		case ProposeCommit:
-			f.over = true
+			f.done = true
 		default:
 			f.todo = append(f.todo, a)
 		}
@@ -114,7 +114,7 @@ func (f *flood) work(t *testing.T) {
 			f.from.BeginExport(a.Move)
 		case ExportChunk:
 			chunk, done := f.from.ExportChunk(a.Move, a.Max)
-			f.carry(f.source.Chunk(chunk, done, nil, f.from.ExportProgress(), f.now))
+			f.dispatch(f.source.Chunk(chunk, done, nil, f.from.ExportProgress(), f.now))
 		case Seal:
 			f.from.Seal()
 		case Resume:
@@ -126,15 +126,15 @@ func (f *flood) work(t *testing.T) {
 }
 
 // A shard moves however fast clients write to it, and holds them back for moments only.
-func TestMoveOfWhatIsWrittenAtFullSpeed(t *testing.T) {
+func TestMoveUnderWriteLoad(t *testing.T) {
 	for _, c := range []struct{ keys, size int }{{10, 4000}, {5000, 4000}, {200, 40_000}, {100_000, 50}} {
 		t.Run(fmt.Sprintf("%d keys of %d bytes", c.keys, c.size), func(t *testing.T) {
 			f := newFlood(t, c.keys, c.size)
 			f.source, f.target = NewSource(0, moving, 0), NewTarget(0, moving)
-			f.carry(f.source.Begin(0))
-			f.carry(f.target.Begin())
+			f.dispatch(f.source.Begin(0))
+			f.dispatch(f.target.Begin())
 			longest, budget := int64(0), 0
-			for ; !f.over; f.now++ {
+			for ; !f.done; f.now++ {
 				if f.now > floodEnd {
 					t.Fatalf("the move does not end: %+v", f.source.Status())
 				}
@@ -142,12 +142,12 @@ func TestMoveOfWhatIsWrittenAtFullSpeed(t *testing.T) {
 					f.write()
 				}
 				longest = max(longest, f.now-f.wrote)
-				f.carry(f.source.Tick(f.now, int(f.from.ExportPendingBytes.Load())))
+				f.dispatch(f.source.Tick(f.now, int(f.from.ExportPendingBytes.Load())))
 				f.work(t)
-				for budget += floodLink; len(f.road) > 0 && budget > len(f.road[0]); {
-					chunk := f.road[0]
-					f.road, budget = f.road[1:], budget-len(chunk)
-					f.carry(f.target.Frame(&Frame{Kind: FrameChunk, Move: moving.MoveID, Seq: f.target.next, Body: chunk}))
+				for budget += floodLink; len(f.inFlight) > 0 && budget > len(f.inFlight[0]); {
+					chunk := f.inFlight[0]
+					f.inFlight, budget = f.inFlight[1:], budget-len(chunk)
+					f.dispatch(f.target.Frame(&Frame{Kind: FrameChunk, Move: moving.MoveID, Seq: f.target.next, Body: chunk}))
 					f.work(t)
 				}
 				budget = min(budget, floodLink)

@@ -8,17 +8,17 @@ import (
 )
 
 // One that was missing for long is back, and has not asked yet, just when the other looks whether it may forget.
-func TestOutcomeOutlastsTheReturn(t *testing.T) {
-	n := newNet(t).keep()
+func TestOutcomeIsRetainedAfterMemberReturns(t *testing.T) {
+	n := newNet(t).withLogs()
 	n.tick(1)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.end(1, engine.RequestCommit, 1)
 	two := n.restart(2)
 	n.nodes[two].Suspend()
-	n.standing[coordinator], n.standing[two], n.missing = Gone, Down, true
+	n.status[coordinator], n.status[two], n.missing = Gone, Down, true
 	n.tick(outcomeRetention - 2*reminderInterval)
-	n.standing[two], n.missing = Up, false
+	n.status[two], n.missing = Up, false
 	n.tick(2 * reminderInterval) // its shards are still to come
 	n.nodes[two].Resume()
 	n.ticks()
@@ -35,11 +35,11 @@ func TestNoRefusalWhileConfirming(t *testing.T) {
 	}
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.nodes[1].holds[3] = true
+	n.nodes[1].busyShards[3] = true
 	n.run(1, 1, 2, false)
-	n.standing[2] = Unreachable // the answer is lost
+	n.status[2] = Unreachable // the answer is lost
 	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestQueryVote, Saga: 7, Attempt: 1, From: 2, Now: n.now})
-	n.standing[1], n.standing[2] = Down, Up
+	n.status[1], n.status[2] = Down, Up
 	n.now += resolveInterval
 	n.nodes[2].Tick(n.now)
 	n.did(2, "run 4", "commit 4")
@@ -49,7 +49,7 @@ func TestNoRefusalWhileConfirming(t *testing.T) {
 	n.did(1, "run 3", "run 3")
 
 	m := n.nodes[1]
-	answer(m.busy[0])
+	completeTask(m.busy[0])
 	m.busy[0].Done(m.busy[0])
 	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
 	n.did(1, "commit 3")

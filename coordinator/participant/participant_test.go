@@ -15,33 +15,33 @@ import (
 // net is some processes whose participants hear of each other at once. Process 9 coordinates
 // all sagas.
 type net struct {
-	t        *testing.T
-	now      int64
-	nodes    map[topology.IncarnationID]*node
-	standing map[topology.IncarnationID]Status
-	heirs    map[topology.IncarnationID]topology.IncarnationID // of processes that have ended
-	missing  bool
+	t          *testing.T
+	now        int64
+	nodes      map[topology.IncarnationID]*node
+	status     map[topology.IncarnationID]Status
+	successors map[topology.IncarnationID]topology.IncarnationID // of processes that have ended
+	missing    bool
 }
 
 type node struct {
 	*Participants
-	net   *net
-	self  topology.IncarnationID
-	tasks []string              // that shards were given
-	told  []string              // what the coordinator was told
-	busy  []*engine.Task        // that wait at shards
-	holds map[int]bool          // shards that are busy
-	cut   []*engine.SagaRequest // that were not delivered
-	log   *changelog.Log
-	disk  []byte // what the log has
+	net         *net
+	self        topology.IncarnationID
+	tasks       []string              // that shards were given
+	responses   []string              // what the coordinator was told
+	busy        []*engine.Task        // that wait at shards
+	busyShards  map[int]bool          // shards that are busy
+	undelivered []*engine.SagaRequest // that were not delivered
+	log         *changelog.Log
+	disk        []byte // what the log has
 }
 
 const coordinator = 9
 
 func newNet(t *testing.T) *net {
-	n := &net{t: t, now: 1_000_000, nodes: map[topology.IncarnationID]*node{}, standing: map[topology.IncarnationID]Status{}, heirs: map[topology.IncarnationID]topology.IncarnationID{}}
+	n := &net{t: t, now: 1_000_000, nodes: map[topology.IncarnationID]*node{}, status: map[topology.IncarnationID]Status{}, successors: map[topology.IncarnationID]topology.IncarnationID{}}
 	for _, p := range []topology.IncarnationID{1, 2} {
-		m := &node{net: n, self: p, holds: map[int]bool{}}
+		m := &node{net: n, self: p, busyShards: map[int]bool{}}
 		m.Participants = New(m, 0, func(engine.SagaID) topology.IncarnationID { return coordinator })
 		n.nodes[p] = m
 	}
@@ -58,37 +58,37 @@ func (n *node) Do(t *engine.Task) {
 	n.tasks = append(n.tasks, fmt.Sprint(name, " ", t.Shard))
 	switch {
 	case t.Kind != engine.TaskRun:
-	case n.holds[t.Shard]:
+	case n.busyShards[t.Shard]:
 		t.Result = engine.Waiting
 		n.busy = append(n.busy, t.CloneForSend())
 	default:
-		answer(t)
+		completeTask(t)
 	}
 }
 
-func answer(t *engine.Task) {
+func completeTask(t *engine.Task) {
 	t.Out = append(t.Out, fmt.Sprint(t.Shard)...)
 	t.Ends, t.Result, t.Wrote = append(t.Ends, len(t.Out)), engine.Ran, true
 }
 
-func (n *node) SendResponse(a *engine.SagaResponse) { n.told = append(n.told, text(a)) }
+func (n *node) SendResponse(a *engine.SagaResponse) { n.responses = append(n.responses, text(a)) }
 
 func (n *node) SendQuery(to topology.IncarnationID, o *engine.SagaRequest) {
 	o.Now = n.net.now
 	successor, status := n.Successor(to)
 	if status != Up {
-		n.cut = append(n.cut, o)
+		n.undelivered = append(n.undelivered, o)
 		return
 	}
 	n.net.nodes[successor].Handle(o)
 }
 
-func (n *node) Status(p topology.IncarnationID) Status { return n.net.standing[p] }
+func (n *node) Status(p topology.IncarnationID) Status { return n.net.status[p] }
 func (n *node) AnyMemberMissing() bool                 { return n.net.missing }
 func (n *node) Log() *changelog.Log                    { return n.log }
 
 func (n *node) Successor(p topology.IncarnationID) (topology.IncarnationID, Status) {
-	if successor := n.net.heirs[p]; successor != 0 {
+	if successor := n.net.successors[p]; successor != 0 {
 		p = successor
 	}
 	return p, n.Status(p)
@@ -166,19 +166,19 @@ func TestOneParticipantForAllShards(t *testing.T) {
 	n.did(1, "commit 3", "commit 4", "commit 5")
 
 	m := n.nodes[2]
-	m.holds[4] = true
+	m.busyShards[4] = true
 	n.expect("run with a busy shard", n.run(2, 1, 1, true, 3, 4, 5), "")
-	answer(m.busy[0])
+	completeTask(m.busy[0])
 	m.busy[0].Done(m.busy[0])
-	if want := []string{"ran 3 4 5"}; !slices.Equal(m.told, want) {
-		t.Errorf("told %q", m.told)
+	if want := []string{"ran 3 4 5"}; !slices.Equal(m.responses, want) {
+		t.Errorf("told %q", m.responses)
 	}
 	n.expect("abort", n.end(2, engine.RequestAbort, 1), "aborted")
 	n.expect("a late copy", n.run(2, 1, 1, true, 3), "aborted")
 }
 
 // An attempt that was aborted before it came is never done, the next one is.
-func TestAbortOvertakes(t *testing.T) {
+func TestAbortBeforeRun(t *testing.T) {
 	n := newNet(t)
 	n.expect("abort", n.end(1, engine.RequestAbort, 1), "aborted")
 	n.expect("run", n.run(1, 1, 1, false, 3), "aborted")
@@ -193,22 +193,22 @@ func TestPreparedCommitWithoutCoordinator(t *testing.T) {
 		n := newNet(t)
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, true, 4)
-		n.standing[coordinator] = status
+		n.status[coordinator] = status
 		n.tick(resolveInterval)
 		n.tick(resolveInterval)
 		n.did(1, "run 3", "commit 3")
 		n.did(2, "run 4", "commit 4")
-		n.standing[coordinator] = Up // it was only away, and has given up
+		n.status[coordinator] = Up // it was only away, and has given up
 		n.expect("its abort", n.end(1, engine.RequestAbort, 1), "committed")
 	}
 }
 
 // One is not prepared: nobody commits, whatever it is asked for later.
-func TestOneIsNotPrepared(t *testing.T) {
+func TestUnpreparedParticipantAborts(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, false, 4)
-	n.standing[coordinator] = Unreachable
+	n.status[coordinator] = Unreachable
 	n.tick(resolveInterval)
 	n.tick(resolveInterval)
 	n.did(1, "run 3", "abort 3")
@@ -218,16 +218,16 @@ func TestOneIsNotPrepared(t *testing.T) {
 
 // A participant that has said yes to another does not obey the coordinator's abort: the other
 // may have committed.
-func TestYesBinds(t *testing.T) {
+func TestYesVoteIsBinding(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.standing[coordinator], n.standing[2] = Unreachable, Unreachable
+	n.status[coordinator], n.status[2] = Unreachable, Unreachable
 	n.now += resolveInterval
 	n.nodes[1].Tick(n.now) // it asks 2 in vain
-	n.standing[coordinator] = Up
+	n.status[coordinator] = Up
 	n.expect("abort", n.end(1, engine.RequestAbort, 1), "")
-	n.standing[2] = Up
+	n.status[2] = Up
 	n.expect("abort elsewhere", n.end(2, engine.RequestAbort, 1), "aborted")
 	n.tick(resolveInterval)
 	n.did(1, "run 3", "abort 3")
@@ -235,14 +235,14 @@ func TestYesBinds(t *testing.T) {
 
 // Yes binds also while the coordinator asks whether the locks are still there, and the shard is
 // busy.
-func TestYesBindsWhileAsked(t *testing.T) {
+func TestYesVoteIsBindingWhileConfirming(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.standing[coordinator] = Unreachable
+	n.status[coordinator] = Unreachable
 	n.now += resolveInterval
 	n.nodes[2].Tick(n.now) // 1 says yes, so 2 commits
-	n.nodes[1].holds[3] = true
+	n.nodes[1].busyShards[3] = true
 	n.run(1, 1, 2, false)
 	n.tick(resolveInterval)
 	n.did(1, "run 3", "commit 3")
@@ -250,7 +250,7 @@ func TestYesBindsWhileAsked(t *testing.T) {
 }
 
 // Who knows that the saga was committed says so, also if others cannot be asked.
-func TestOneKnowsTheOutcome(t *testing.T) {
+func TestKnownCommitDecides(t *testing.T) {
 	n := newNet(t)
 	for _, p := range []topology.IncarnationID{1, 2} {
 		n.nodes[p].Handle(&engine.SagaRequest{
@@ -259,17 +259,17 @@ func TestOneKnowsTheOutcome(t *testing.T) {
 		})
 	}
 	n.end(2, engine.RequestCommit, 1)
-	n.standing[coordinator] = Unreachable
+	n.status[coordinator] = Unreachable
 	n.tick(resolveInterval)
 	n.did(1, "run 3", "commit 3")
 }
 
 // Nothing is left of a process that is gone.
-func TestGoneIsForgotten(t *testing.T) {
+func TestGoneCoordinatorIsForgotten(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.end(1, engine.RequestCommit, 1)
-	n.standing[coordinator] = Gone
+	n.status[coordinator] = Gone
 	n.tick(outcomeRetention)
 	n.tick(outcomeRetention)
 	if s := n.nodes[1].stripe(7); len(s.live) > 0 || len(s.eras) > 0 {
@@ -316,9 +316,9 @@ func TestCoordinatorVoteIsNotInferredFromALostVote(t *testing.T) {
 		Kind: engine.RequestRun, Saga: 7, Attempt: 1, Round: 1, Now: n.now, Participants: []topology.IncarnationID{1, 2, coordinator},
 		Work: []engine.Work{{Shard: 3, Epoch: 1}},
 	})
-	n.standing[coordinator], n.standing[2] = Down, Down
+	n.status[coordinator], n.status[2] = Down, Down
 	n.tick(resolveInterval)
-	n.standing[2] = Gone
+	n.status[2] = Gone
 	n.tick(resolveInterval)
 	n.tick(resolveInterval)
 	n.nodes[1].Handle(&engine.SagaRequest{Kind: engine.RequestVoteNo, Saga: 7, Attempt: 1, From: coordinator})

@@ -10,7 +10,7 @@ import (
 )
 
 // keep gives the processes logs, whose records are safe at once.
-func (n *net) keep() *net {
+func (n *net) withLogs() *net {
 	for _, m := range n.nodes {
 		m.log = changelog.New()
 		m.log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
@@ -25,7 +25,7 @@ func (n *net) keep() *net {
 func (n *net) restart(p topology.IncarnationID) topology.IncarnationID {
 	n.t.Helper()
 	was, next := n.nodes[p], p+10
-	m := &node{net: n, self: next, holds: map[int]bool{}, log: changelog.New()}
+	m := &node{net: n, self: next, busyShards: map[int]bool{}, log: changelog.New()}
 	m.Participants = New(m, 0, func(engine.SagaID) topology.IncarnationID { return coordinator })
 	was.log.Flush()
 	prepared := map[changelog.Saga]*PrepareRecord{}
@@ -47,12 +47,12 @@ func (n *net) restart(p topology.IncarnationID) topology.IncarnationID {
 		m.Restore(was, n.now)
 	}
 	delete(n.nodes, p)
-	for old, successor := range n.heirs {
+	for old, successor := range n.successors {
 		if successor == p {
-			n.heirs[old] = next
+			n.successors[old] = next
 		}
 	}
-	n.nodes[next], n.heirs[p], n.standing[p] = m, next, Gone
+	n.nodes[next], n.successors[p], n.status[p] = m, next, Gone
 	return next
 }
 
@@ -63,12 +63,12 @@ func (n *net) ticks() {
 }
 
 // Both were prepared, and their processes end, one after the other or together, whatever the coordinator does.
-func TestPreparedSurvives(t *testing.T) {
+func TestPreparedSurvivesRestart(t *testing.T) {
 	for _, status := range []Status{Up, Unreachable, Down, Gone} {
-		n := newNet(t).keep()
+		n := newNet(t).withLogs()
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, true, 4, 5)
-		n.standing[coordinator] = status
+		n.status[coordinator] = status
 		one, two := n.restart(1), n.restart(2)
 		n.ticks()
 		n.did(one, "commit 3")
@@ -77,8 +77,8 @@ func TestPreparedSurvives(t *testing.T) {
 }
 
 // What was not prepared is not there any more, and nobody commits.
-func TestUnpreparedIsNo(t *testing.T) {
-	n := newNet(t).keep()
+func TestUnpreparedVotesNoAfterRestart(t *testing.T) {
+	n := newNet(t).withLogs()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, false, 4)
 	one, two := n.restart(1), n.restart(2)
@@ -90,12 +90,12 @@ func TestUnpreparedIsNo(t *testing.T) {
 }
 
 // Who is down with what it has promised is waited for.
-func TestWaitsForTheMissing(t *testing.T) {
+func TestWaitsForDownParticipant(t *testing.T) {
 	for _, prepared := range []bool{true, false} {
-		n := newNet(t).keep()
+		n := newNet(t).withLogs()
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, prepared, 4)
-		n.standing[coordinator], n.standing[2], n.missing = Gone, Down, true
+		n.status[coordinator], n.status[2], n.missing = Gone, Down, true
 		n.ticks()
 		n.did(1, "run 3")
 		two := n.restart(2)
@@ -112,12 +112,12 @@ func TestWaitsForTheMissing(t *testing.T) {
 }
 
 // One has committed, was told so by the coordinator, and its process ends: it still knows.
-func TestOutcomeSurvives(t *testing.T) {
-	n := newNet(t).keep()
+func TestOutcomeSurvivesRestart(t *testing.T) {
+	n := newNet(t).withLogs()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
-	n.standing[coordinator], n.standing[2], n.missing = Gone, Down, true
+	n.status[coordinator], n.status[2], n.missing = Gone, Down, true
 	one := n.restart(1)
 	n.tick(2 * outcomeRetention) // the other one takes long
 	n.tick(outcomeRetention)
@@ -137,13 +137,13 @@ func TestOutcomeSurvives(t *testing.T) {
 }
 
 // A clock that is set forth makes nobody forget an outcome, be it of this process or of an earlier one.
-func TestOutcomeSurvivesTheClock(t *testing.T) {
+func TestOutcomeSurvivesClockJump(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
-		n := newNet(t).keep()
+		n := newNet(t).withLogs()
 		n.run(1, 1, 1, true, 3)
 		n.run(2, 1, 1, true, 4)
 		n.expect("commit", n.end(1, engine.RequestCommit, 1), "committed")
-		if n.standing[coordinator] = Gone; restarts {
+		if n.status[coordinator] = Gone; restarts {
 			n.restart(1)
 		}
 		two := n.restart(2)
@@ -155,14 +155,14 @@ func TestOutcomeSurvivesTheClock(t *testing.T) {
 }
 
 // A participant that may have said yes before its process ended does not obey the coordinator's abort.
-func TestYesBindsTheHeir(t *testing.T) {
-	n := newNet(t).keep()
+func TestYesVoteBindsSuccessor(t *testing.T) {
+	n := newNet(t).withLogs()
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.standing[coordinator] = Unreachable
+	n.status[coordinator] = Unreachable
 	n.now += resolveInterval
 	n.nodes[2].Tick(n.now) // 1 says yes, so 2 commits
-	n.standing[coordinator] = Up
+	n.status[coordinator] = Up
 	one := n.restart(1)
 	n.expect("abort", n.end(one, engine.RequestAbort, 1), "")
 	n.ticks()
@@ -170,8 +170,8 @@ func TestYesBindsTheHeir(t *testing.T) {
 }
 
 // What the log says of a prepared participant is all read, or refused.
-func TestPromisesAreRead(t *testing.T) {
-	n := newNet(t).keep()
+func TestParsePrepareRecord(t *testing.T) {
+	n := newNet(t).withLogs()
 	n.run(1, 1, 1, true, 3, 400)
 	n.nodes[1].log.Flush()
 	if err := changelog.Each(n.nodes[1].disk, func(r *changelog.Record) error {
@@ -196,18 +196,18 @@ func TestOutcomeBeforeTheFirstTick(t *testing.T) {
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
 	n.end(1, engine.RequestCommit, 1)
-	n.standing[coordinator] = Gone
+	n.status[coordinator] = Gone
 	n.nodes[1].Tick(n.now)
 	n.ticks()
 	n.did(2, "run 4", "commit 4")
 }
 
 // While one is down whose word is wanted, nobody is to wait for the keys.
-func TestNobodyWaitsForTheMissing(t *testing.T) {
+func TestKeysAreInDoubtWhileVoterIsDown(t *testing.T) {
 	n := newNet(t)
 	n.run(1, 1, 1, true, 3)
 	n.run(2, 1, 1, true, 4)
-	n.standing[coordinator], n.standing[2] = Gone, Down
+	n.status[coordinator], n.status[2] = Gone, Down
 	for range pollsBeforeInDoubt + 5 {
 		n.tick(resolveInterval)
 	}

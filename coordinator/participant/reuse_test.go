@@ -12,26 +12,26 @@ import (
 )
 
 // crowded is a host that many goroutines may use. None of its sagas is to be run again.
-type crowded struct{ *node }
+type concurrentHost struct{ *node }
 
-func (c crowded) Do(t *engine.Task) {
+func (c concurrentHost) Do(t *engine.Task) {
 	if t.Kind == engine.TaskRetry {
 		c.net.t.Errorf("saga %d is undone, and nobody has asked for that", t.Saga)
 	}
-	answer(t)
+	completeTask(t)
 }
 
 // Log lets other goroutines run in the middle of an order.
-func (crowded) Log() *changelog.Log {
+func (concurrentHost) Log() *changelog.Log {
 	runtime.Gosched()
 	return nil
 }
 
 // TestOrderForgetsItsOwnLastAttempt: an order's era makes the node forget the same saga's attempt before. The memory
 // of that goes to another saga, which the order must leave alone.
-func TestOrderForgetsItsOwnLastAttempt(t *testing.T) {
+func TestRequestExpiresItsOwnPreviousAttempt(t *testing.T) {
 	const coordinators, sagas = 8, 64
-	n := New(crowded{newNet(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID { return topology.IncarnationID(id / sagas) })
+	n := New(concurrentHost{newNet(t).nodes[1]}, 0, func(id engine.SagaID) topology.IncarnationID { return topology.IncarnationID(id / sagas) })
 	var all sync.WaitGroup
 	for c := range engine.SagaID(coordinators) {
 		all.Go(func() {
@@ -50,7 +50,7 @@ func TestOrderForgetsItsOwnLastAttempt(t *testing.T) {
 
 // TestListedIsNotUsedAgain: a participant that is forgotten by time is still on the list of its era, which
 // must not forget another saga in its place.
-func TestListedIsNotUsedAgain(t *testing.T) {
+func TestListedParticipantIsNotReused(t *testing.T) {
 	n := newNet(t)
 	at := n.nodes[1]
 	n.run(1, 1, 1, true, 3)

@@ -8,7 +8,7 @@ import (
 )
 
 // TestReliefEnds: moves for size and moves for work never undo each other, and the busiest member never gets busier.
-func TestReliefEnds(t *testing.T) {
+func TestOpsBalanceTerminates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		members, shards := make([]Member, rapid.IntRange(1, 5).Draw(t, "members")), make([]Shard, 16)
 		for i := range members {

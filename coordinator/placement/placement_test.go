@@ -54,8 +54,8 @@ func up(zones ...string) (members []Member) {
 	return members
 }
 
-func owned(owners ...int) (shards []Shard) {
-	for _, o := range owners {
+func shardsOn(primaries ...int) (shards []Shard) {
+	for _, o := range primaries {
 		shards = append(shards, Shard{Primary: topology.MemberNumber(o)})
 	}
 	return shards
@@ -79,24 +79,24 @@ func TestPlan(t *testing.T) {
 		members []Member
 		want    string
 	}{
-		{"nobody", owned(1, 1), nil, ""},
-		{"alone", owned(1, 1, 1), up(""), ""},
-		{"nobody is up", owned(1, 1), state(up(""), 1, topology.Down), ""},
-		{"second", owned(1, 1, 1, 1), up("", ""), "0:1>2 even, 1:1>2 even"},
-		{"third", owned(1, 1, 2, 2), up("", "", ""), "2:2>3 even"},
-		{"already even", owned(1, 2, 2, 3), up("", "", ""), ""},
-		{"leaving", owned(1, 2, 2, 3), state(up("", "", ""), 2, topology.Leaving), "1:2>1 evacuate, 2:2>3 evacuate"},
-		{"down keeps", owned(1, 1, 1, 2, 3, 3), state(up("", "", ""), 1, topology.Down), ""},
-		{"orphans before others", owned(2, 7, 7, 0, 2, 2, 2), up("", ""), "1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
-		{"pinned stays", pinned(owned(1, 1, 1, 2), 0), up("", "", ""), "1:1>3 even"},
-		{"pinned at who leaves", pinned(owned(1, 1, 2, 2), 0), state(up("", ""), 1, topology.Leaving), "1:1>2 evacuate"},
-		{"heavy first", weighed(owned(0, 0, 0, 0), 1, 9, 2, 8), up("", ""), "1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
-		{"the one that suits", weighed(owned(1, 1, 1, 2), 9, 3, 3, 3), up("", ""), "0:1>2 even"},
-		{"exchange", weighed(owned(1, 1, 2, 2), 9, 9, 1, 1), up("", ""), "0:1>2 load, 2:2>1 load"},
-		{"the extra one", weighed(owned(1, 1, 2), 6, 6, 1), up("", ""), "0:1>2 load"},
-		{"slight slope", weighed(owned(1, 1, 2, 2), 11, 10, 10, 9), up("", ""), ""},
-		{"one giant", weighed(owned(1, 1, 2, 2), 1000, 0, 10, 10), up("", ""), ""},
-		{"zones share extras", owned(0, 0, 0, 0, 0, 0), up("a", "a", "b", "b"), "0:0>1 orphan, 1:0>3 orphan, 2:0>1 orphan, 3:0>2 orphan, 4:0>3 orphan, 5:0>4 orphan"},
+		{"nobody", shardsOn(1, 1), nil, ""},
+		{"alone", shardsOn(1, 1, 1), up(""), ""},
+		{"nobody is up", shardsOn(1, 1), state(up(""), 1, topology.Down), ""},
+		{"second", shardsOn(1, 1, 1, 1), up("", ""), "0:1>2 even, 1:1>2 even"},
+		{"third", shardsOn(1, 1, 2, 2), up("", "", ""), "2:2>3 even"},
+		{"already even", shardsOn(1, 2, 2, 3), up("", "", ""), ""},
+		{"leaving", shardsOn(1, 2, 2, 3), state(up("", "", ""), 2, topology.Leaving), "1:2>1 evacuate, 2:2>3 evacuate"},
+		{"down keeps", shardsOn(1, 1, 1, 2, 3, 3), state(up("", "", ""), 1, topology.Down), ""},
+		{"orphans before others", shardsOn(2, 7, 7, 0, 2, 2, 2), up("", ""), "1:7>1 orphan, 2:7>1 orphan, 3:0>1 orphan"},
+		{"pinned stays", pinned(shardsOn(1, 1, 1, 2), 0), up("", "", ""), "1:1>3 even"},
+		{"pinned at who leaves", pinned(shardsOn(1, 1, 2, 2), 0), state(up("", ""), 1, topology.Leaving), "1:1>2 evacuate"},
+		{"heavy first", weighed(shardsOn(0, 0, 0, 0), 1, 9, 2, 8), up("", ""), "1:0>1 orphan, 3:0>2 orphan, 2:0>2 orphan, 0:0>1 orphan"},
+		{"the one that suits", weighed(shardsOn(1, 1, 1, 2), 9, 3, 3, 3), up("", ""), "0:1>2 even"},
+		{"exchange", weighed(shardsOn(1, 1, 2, 2), 9, 9, 1, 1), up("", ""), "0:1>2 load, 2:2>1 load"},
+		{"the extra one", weighed(shardsOn(1, 1, 2), 6, 6, 1), up("", ""), "0:1>2 load"},
+		{"slight slope", weighed(shardsOn(1, 1, 2, 2), 11, 10, 10, 9), up("", ""), ""},
+		{"one giant", weighed(shardsOn(1, 1, 2, 2), 1000, 0, 10, 10), up("", ""), ""},
+		{"zones share extras", shardsOn(0, 0, 0, 0, 0, 0), up("a", "a", "b", "b"), "0:0>1 orphan, 1:0>3 orphan, 2:0>1 orphan, 3:0>2 orphan, 4:0>3 orphan, 5:0>4 orphan"},
 	} {
 		var got []string
 		for _, m := range Plan(c.shards, c.members, 0) {
@@ -130,7 +130,7 @@ func cluster(t *rapid.T, loaded bool) ([]Shard, []Member) {
 }
 
 // slope draws by how much loads may differ.
-func slope(t *rapid.T) int64 {
+func drawMinDiff(t *rapid.T) int64 {
 	return rapid.SampledFrom([]int64{0, 0, 1, 100, 1000, 20_000}).Draw(t, "least")
 }
 
@@ -150,7 +150,7 @@ func stateOf(members []Member, n topology.MemberNumber) (topology.State, bool) {
 func TestPlanIsEvenFinalAndDeterministic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shards, members := cluster(t, true)
-		minDiff := slope(t)
+		minDiff := drawMinDiff(t)
 		moves := Plan(shards, members, minDiff)
 		if !someUp(members) {
 			if moves != nil {
@@ -253,13 +253,13 @@ func TestZonesShareInProportion(t *testing.T) {
 	})
 }
 
-func TestLoadIsLevelled(t *testing.T) {
+func TestLoadIsBalanced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shards, members := cluster(t, true)
 		for i := range members {
 			members[i].State = topology.Up
 		}
-		minDiff := slope(t)
+		minDiff := drawMinDiff(t)
 		placed := apply(shards, Plan(shards, members, minDiff))
 		blind := slices.Clone(shards)
 		for i := range blind {
@@ -284,8 +284,8 @@ func TestLoadIsLevelled(t *testing.T) {
 
 // TestSmallSlopeIsLeft: however much it is of the mean, a difference no greater than
 // the least that counts moves nothing.
-func TestSmallSlopeIsLeft(t *testing.T) {
-	shards := owned(1, 1, 2, 2)
+func TestSmallImbalanceIsTolerated(t *testing.T) {
+	shards := shardsOn(1, 1, 2, 2)
 	for i, load := range []int64{9, 9, 1, 1} {
 		shards[i].Load = load
 	}
@@ -304,7 +304,7 @@ func TestSmallSlopeIsLeft(t *testing.T) {
 		for i := range shards {
 			shards[i].Load = int64(rapid.IntRange(0, 1000).Draw(t, "load now"))
 		}
-		minDiff := slope(t)
+		minDiff := drawMinDiff(t)
 		apart, moves := spread(loads(shards), members), Plan(shards, members, minDiff)
 		if apart <= minDiff && len(moves) > 0 {
 			t.Fatalf("loads are %d apart, %d may be: %v", apart, minDiff, moves)
@@ -313,7 +313,7 @@ func TestSmallSlopeIsLeft(t *testing.T) {
 }
 
 func TestHugeLoadsDoNotOverflow(t *testing.T) {
-	shards := owned(1, 1, 1, 1)
+	shards := shardsOn(1, 1, 1, 1)
 	for i := range shards {
 		shards[i].Load = 1<<63 - 1 - int64(i)
 	}

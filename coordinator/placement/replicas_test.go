@@ -10,7 +10,7 @@ import (
 )
 
 // some returns members: a letter for the zone of each, a capital one if it is down, '-' behind it if it leaves.
-func some(zones string) (members []topology.Member) {
+func parseMembers(zones string) (members []topology.Member) {
 	for _, z := range zones {
 		if z == '-' {
 			members[len(members)-1].State = topology.Leaving
@@ -25,7 +25,7 @@ func some(zones string) (members []topology.Member) {
 	return members
 }
 
-func TestPartners(t *testing.T) {
+func TestReplicas(t *testing.T) {
 	for _, c := range []struct {
 		members string
 		copies  int
@@ -45,7 +45,7 @@ func TestPartners(t *testing.T) {
 		{"aaab", 2, "[[4 2] [4 3] [4 1] [3 1]]"},
 		{"aabbcc", 2, "[[3 5] [4 6] [5 2] [6 1] [2 4] [1 3]]"},
 	} {
-		members := some(c.members)
+		members := parseMembers(c.members)
 		var got [][]topology.MemberNumber
 		for i := range members {
 			got = append(got, Replicas(members, members[i].Number, c.copies))
@@ -54,49 +54,49 @@ func TestPartners(t *testing.T) {
 			t.Errorf("%s, %d: %v, want %s", c.members, c.copies, got, c.want)
 		}
 	}
-	if got := Replicas(some("ab"), 9, 1); got != nil {
+	if got := Replicas(parseMembers("ab"), 9, 1); got != nil {
 		t.Errorf("a stranger has partners: %v", got)
 	}
 }
 
 // TestPartnersAreSpread: there are as many as there can be, in as many zones as possible. If all zones are equal everybody has
 // as many copies as others have of it. One more member of a single zone changes the partners of few.
-func TestPartnersAreSpread(t *testing.T) {
+func TestReplicasAreSpread(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		each, zones := rapid.IntRange(1, 5).Draw(t, "each"), rapid.IntRange(1, 4).Draw(t, "zones")
-		copies := rapid.IntRange(1, topology.MaxReplicationFactor-1).Draw(t, "copies")
+		replicaCount := rapid.IntRange(1, topology.MaxReplicationFactor-1).Draw(t, "copies")
 		text := ""
 		for range each {
 			text += "abcd"[:zones]
 		}
-		members, has := some(text), map[topology.MemberNumber]int{}
+		members, has := parseMembers(text), map[topology.MemberNumber]int{}
 		for i := range members {
-			replicas := Replicas(members, members[i].Number, copies)
+			replicas := Replicas(members, members[i].Number, replicaCount)
 			seen := map[string]bool{members[i].Zone: true}
 			for _, p := range replicas {
 				has[p]++
 				seen[members[p-1].Zone] = true
 			}
 			unique := slices.Compact(slices.Sorted(slices.Values(replicas)))
-			if len(unique) != min(copies, len(members)-1) || slices.Contains(unique, members[i].Number) || len(seen) != min(zones, copies+1) {
+			if len(unique) != min(replicaCount, len(members)-1) || slices.Contains(unique, members[i].Number) || len(seen) != min(zones, replicaCount+1) {
 				t.Fatalf("%s: partners of %d are %v", text, i+1, replicas)
 			}
 		}
 		for n, count := range has {
-			if count != min(copies, len(members)-1) {
+			if count != min(replicaCount, len(members)-1) {
 				t.Fatalf("%s: member %d has %d copies: %v", text, n, count, has)
 			}
 		}
 		if zones > 1 {
 			return
 		}
-		more, changed := some(text+"a"), 0
+		more, changed := parseMembers(text+"a"), 0
 		for i := range members {
-			if !slices.Equal(Replicas(members, members[i].Number, copies), Replicas(more, members[i].Number, copies)) {
+			if !slices.Equal(Replicas(members, members[i].Number, replicaCount), Replicas(more, members[i].Number, replicaCount)) {
 				changed++
 			}
 		}
-		if changed > copies {
+		if changed > replicaCount {
 			t.Fatalf("%s: one more member changes the partners of %d", text, changed)
 		}
 	})

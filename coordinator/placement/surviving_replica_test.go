@@ -11,7 +11,7 @@ import (
 
 // TestHeirsHaveHolders: with three copies, one partner of each member has the other as its own partner, however the members are spread
 // over zones. Else the copies would not outlive two failures in a row.
-func TestHeirsHaveHolders(t *testing.T) {
+func TestReplicasAreChained(t *testing.T) {
 	const zones, most = 5, 5 // members in each
 	layouts := 1
 	for range zones {
@@ -36,10 +36,10 @@ func TestHeirsHaveHolders(t *testing.T) {
 }
 
 // changing is a cluster whose members add and drop copies as their shells do.
-type changing struct{ topology.Topology }
+type ringSim struct{ topology.Topology }
 
 // step makes a member add a partner, or drop one, and tells whether it has.
-func (c *changing) step(self, other topology.MemberNumber) bool {
+func (c *ringSim) step(self, other topology.MemberNumber) bool {
 	c.Self = self
 	me, replica, wanted := c.LocalMember(), c.Member(other), Replicas(c.Members, self, c.ReplicationFactor-1)
 	at := topology.Replica{Member: other, IncarnationID: replica.IncarnationID}
@@ -56,7 +56,7 @@ func (c *changing) step(self, other topology.MemberNumber) bool {
 }
 
 // settle makes steps in a random order until there are none, and calls check after each.
-func (c *changing) settle(random *rand.Rand, check func()) {
+func (c *ringSim) settle(random *rand.Rand, check func()) {
 	n := len(c.Members)
 	for more := true; more; {
 		more = slices.ContainsFunc(random.Perm(n*n), func(i int) bool { return c.step(topology.MemberNumber(1+i/n), topology.MemberNumber(1+i%n)) })
@@ -65,31 +65,31 @@ func (c *changing) settle(random *rand.Rand, check func()) {
 }
 
 // hasHolder tells whether one copy of m has a copy at another one.
-func (c *changing) hasHolder(m *topology.Member) bool {
-	return slices.ContainsFunc(c.Members, func(heir topology.Member) bool {
-		return m.HasInSyncReplica(&heir) && slices.ContainsFunc(c.Members, func(holder topology.Member) bool {
-			return m.HasInSyncReplica(&holder) && heir.HasInSyncReplica(&holder)
+func (c *ringSim) hasChain(m *topology.Member) bool {
+	return slices.ContainsFunc(c.Members, func(first topology.Member) bool {
+		return m.HasInSyncReplica(&first) && slices.ContainsFunc(c.Members, func(second topology.Member) bool {
+			return m.HasInSyncReplica(&second) && first.HasInSyncReplica(&second)
 		})
 	})
 }
 
 // TestRingTakesMembersIn: while members come into the ring each of the others has an heir with a holder, in whichever order
 // copies are filled. In the end all have their partners and no others, also where the catalog counts no further copy.
-func TestRingTakesMembersIn(t *testing.T) {
+func TestRingKeepsChainsWhileMemberJoins(t *testing.T) {
 	for seed := range uint64(600) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		c := changing{topology.Topology{ReplicationFactor: 3 + int(seed%3)}}
+		c := ringSim{topology.Topology{ReplicationFactor: 3 + int(seed%3)}}
 		n := c.ReplicationFactor + 1 + random.IntN(4)
-		comes := topology.MemberNumber(1 + random.IntN(n))
+		joiner := topology.MemberNumber(1 + random.IntN(n))
 		for i := 1; i <= n; i++ {
 			c.Members = append(c.Members, topology.Member{Number: topology.MemberNumber(i), IncarnationID: topology.IncarnationID(i), Status: topology.Status{State: topology.Up}})
 		}
-		c.Member(comes).State = topology.Down
+		c.Member(joiner).State = topology.Down
 		c.settle(random, func() {})
-		c.Member(comes).State, c.Member(comes).InSync = topology.Up, [topology.MaxReplicationFactor - 1]topology.Replica{}
+		c.Member(joiner).State, c.Member(joiner).InSync = topology.Up, [topology.MaxReplicationFactor - 1]topology.Replica{}
 		c.settle(random, func() {
 			for _, m := range c.Members {
-				if m.Number != comes && !c.hasHolder(&m) {
+				if m.Number != joiner && !c.hasChain(&m) {
 					t.Fatalf("seed %d: member %d has the copies %v, and none has a holder", seed, m.Number, m.InSync)
 				}
 			}

@@ -15,16 +15,16 @@ import (
 
 // world is a cluster whose nodes have logs, and disks that take no time.
 type world struct {
-	d     *topology.Topology
-	nodes []*Node
-	asked func(to int, r Request) // is called before a node hears a step
+	d          *topology.Topology
+	nodes      []*Node
+	beforeStep func(to int, r Request) // is called before a node hears a step
 
 	mu   sync.Mutex
 	last catalog.RecoveryPoint
 }
 
 func newWorld() *world {
-	w := &world{d: &topology.Topology{}, asked: func(int, Request) {}}
+	w := &world{d: &topology.Topology{}, beforeStep: func(int, Request) {}}
 	for i := range 3 {
 		w.d.Members = append(w.d.Members, topology.Member{IncarnationID: topology.IncarnationID(i + 1), Capabilities: topology.Capabilities{DiskID: 1}})
 		w.nodes = append(w.nodes, &Node{Log: changelog.New(), Disk: w, Catalog: w})
@@ -38,7 +38,7 @@ func (w *world) SyncTo(context.Context, *catalog.RecoveryPoint) (bool, error) { 
 func (w *world) LeaderTopology() *topology.Topology                           { return w.d }
 
 func (w *world) Send(ctx context.Context, to *topology.Member, r Request) (Response, error) {
-	w.asked(int(to.IncarnationID-1), r)
+	w.beforeStep(int(to.IncarnationID-1), r)
 	return w.nodes[to.IncarnationID-1].Handle(ctx, r)
 }
 
@@ -67,14 +67,14 @@ func (w *world) write(at int) uint64 {
 
 // TestMarkIsOneMoment: a client writes at a node that has noted its position, and then at one that has not. No mark has the second
 // write without the first, and no write waits for ever.
-func TestMarkIsOneMoment(t *testing.T) {
+func TestRecoveryPointIsConsistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		l := leader{Cluster: w, hold: minHold}
 		for _, late := range []time.Duration{minHold / 2, 3 * minHold, 3 * minHold, 3 * minHold} {
 			var first, second uint64
 			var client sync.WaitGroup
-			w.asked = func(to int, r Request) {
+			w.beforeStep = func(to int, r Request) {
 				if to == 1 && r.Step == StepHold {
 					time.Sleep(time.Millisecond)
 					client.Go(func() { first, second = w.write(0), w.write(1) })
@@ -96,7 +96,7 @@ func TestMarkIsOneMoment(t *testing.T) {
 }
 
 // TestOutlast: an idle cluster makes no marks, and after Outlast the last one is not from before, even if the leader has ended.
-func TestOutlast(t *testing.T) {
+func TestAwaitNewPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		ctx, cancel := context.WithCancel(t.Context())

@@ -10,14 +10,14 @@ import (
 
 // TestSlowCopy: a partner that does not carry out what comes stops reading at maxBehind, while the owner's commands go on. It has all
 // once it has caught up.
-func TestSlowCopy(t *testing.T) {
+func TestSlowReplicaStopsReading(t *testing.T) {
 	p := newPair(t, 1)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
-	p.settle()
-	p.partner.mu.Lock()
-	c := p.partner.local[1]
-	p.partner.mu.Unlock()
+	p.awaitCommit()
+	p.replica.mu.Lock()
+	c := p.replica.local[1]
+	p.replica.mu.Unlock()
 	c.mu.Lock()
 	for c.applying {
 		c.idle.Wait()
@@ -43,6 +43,6 @@ func TestSlowCopy(t *testing.T) {
 		t.Errorf("%d bytes wait at the partner, and the log is safe up to %d of %d", behind(), p.node.Log.Committed(), p.node.Log.Last())
 	}
 	c.applyQueued()
-	p.settle()
-	p.take()
+	p.awaitCommit()
+	p.promoteAndCompare()
 }

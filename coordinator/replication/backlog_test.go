@@ -6,7 +6,7 @@ import (
 )
 
 // What a backlog has given out may wait for a link's socket, so its memory does not change when the backlog goes on.
-func TestBacklogKeepsWhatItGaveOut(t *testing.T) {
+func TestBacklogDoesNotReuseSharedMemory(t *testing.T) {
 	for name, get := range map[string]func(*backlog) []chunk{
 		"all":   (*backlog).all,
 		"since": func(b *backlog) []chunk { list, _ := b.since(0); return list },

@@ -31,14 +31,14 @@ func onDisk(dir string) func(*Options) {
 
 // TestCopyOnDisk: the files of a copy have all that is safe, also if they were written anew while it changed, after a failure of the
 // disk too.
-func TestCopyOnDisk(t *testing.T) {
+func TestReplicaOnDisk(t *testing.T) {
 	for seed := range uint64(4) {
 		dir := t.TempDir()
 		p := newPair(t, seed, onDisk(dir))
 		p.work(3000)
-		p.owner.ApplyTopology(p.where.Load())
+		p.primary.ApplyTopology(p.topo.Load())
 		p.until("the partner is in sync", p.synced)
-		k, c := diskManager{p.partner}, p.partner.findLocal(1)
+		k, c := diskManager{p.replica}, p.replica.findLocal(1)
 		for round := range seed {
 			p.work(500)
 			c.whenApplied(func() {
@@ -50,11 +50,11 @@ func TestCopyOnDisk(t *testing.T) {
 			for more := true; more; p.work(100) {
 				c.whenApplied(func() { more = k.saveChunk(c) })
 			}
-			k.save(c, p.where.Load())
+			k.save(c, p.topo.Load())
 		}
 		p.work(500)
-		p.settle()
-		p.partner.Stop()
+		p.awaitCommit()
+		p.replica.Stop()
 		if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 			t.Errorf("seed %d: the files are %v", seed, names)
 		}
@@ -67,14 +67,14 @@ func TestCopyOnDisk(t *testing.T) {
 }
 
 // TestOrigins: a node that ends before it has checkpoints of what it took over finds that among its copies.
-func TestOrigins(t *testing.T) {
+func TestBaseLoader(t *testing.T) {
 	dir := t.TempDir()
 	p := newPair(t, 1, onDisk(dir))
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
 	p.work(1000)
-	p.settle()
-	p.take()
+	p.awaitCommit()
+	p.promoteAndCompare()
 	o, found := BaseLoader{Dir: dir, Logger: slog.Default()}, &replay.State{Shards: map[int]replay.Shard{}}
 	defer o.Close()
 	for n := range shards {
@@ -85,23 +85,23 @@ func TestOrigins(t *testing.T) {
 
 // TestHandedStaysOnDisk: the files of a copy keep shards that were handed over to this node until it has checkpoints of them, also if they
 // are written anew meanwhile. That is due at once, as the copy has become small.
-func TestHandedStaysOnDisk(t *testing.T) {
-	dir, secured := t.TempDir(), new(atomic.Bool)
-	p := newPair(t, 1, onDisk(dir), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return secured.Load() } })
+func TestSwitchedOverShardStaysOnDisk(t *testing.T) {
+	dir, durable := t.TempDir(), new(atomic.Bool)
+	p := newPair(t, 1, onDisk(dir), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() } })
 	p.work(1000)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
 	p.node.DecideAll(true)
 	p.node.Shards[0].Call((*engine.Engine).Close)
-	p.settle()
-	handed, err := p.partner.AcceptSwitchover(1, []int{0})
+	p.awaitCommit()
+	handed, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil || handed[0].KS == nil {
 		t.Fatal("the shard is not handed over: ", err)
 	}
 	defer handed[0].KS.Close()
-	k, c := diskManager{p.partner}, p.partner.findLocal(1)
+	k, c := diskManager{p.replica}, p.replica.findLocal(1)
 	c.whenApplied(func() { k.startRewrite(c) })
-	k.save(c, p.where.Load())
+	k.save(c, p.topo.Load())
 
 	crashed := t.TempDir()
 	c.whenApplied(func() { err = os.CopyFS(crashed, os.DirFS(dir)) })
@@ -116,28 +116,28 @@ func TestHandedStaysOnDisk(t *testing.T) {
 		t.Error(d)
 	}
 
-	secured.Store(true)
-	k.save(c, p.where.Load())
+	durable.Store(true)
+	k.save(c, p.topo.Load())
 	if names, _ := filepath.Glob(filepath.Join(dir, "1", "*.copy")); len(names) != 1 {
 		t.Errorf("with checkpoints the files are %v", names)
 	}
 }
 
 // TestHandedWithoutLastRecord: the link may end before the owner's log says that a shard has left. The next process finds it all the same.
-func TestHandedWithoutLastRecord(t *testing.T) {
+func TestSwitchoverWithoutFinalRecord(t *testing.T) {
 	dir := t.TempDir()
 	p := newPair(t, 1, onDisk(dir))
 	p.work(1000)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
 	p.node.DecideAll(true)
-	p.settle()
-	handed, err := p.partner.AcceptSwitchover(1, []int{0})
+	p.awaitCommit()
+	handed, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil || handed[0].KS == nil {
 		t.Fatal("the shard is not handed over: ", err)
 	}
 	defer handed[0].KS.Close()
-	p.partner.Stop()
+	p.replica.Stop()
 	o := BaseLoader{Dir: dir, Logger: slog.Default()}
 	defer o.Close()
 	ks := o.Base(0, 1)
@@ -152,16 +152,16 @@ func TestHandedWithoutLastRecord(t *testing.T) {
 
 // TestHandedIsDurable: a shard is handed over only once the partner's files have it, and these are durable before it opens there. Else the
 // new owner's log could outlive what it changes.
-func TestHandedIsDurable(t *testing.T) {
+func TestSwitchoverIsDurable(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
 	p.work(100)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
 	p.node.DecideAll(true)
-	d := *p.where.Load()
+	d := *p.topo.Load()
 	d.Epoch++
-	p.where.Advance(&d)
-	k, c, fs := diskManager{p.partner}, p.partner.findLocal(1), vfs.NewMemory()
+	p.topo.Advance(&d)
+	k, c, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
 	c.whenApplied(func() {
 		_ = c.disk.files.Close()
 		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
@@ -169,15 +169,15 @@ func TestHandedIsDurable(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*pollInterval)
 	defer cancel()
-	if err := p.owner.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
+	if err := p.primary.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
 		t.Fatal("while the files lack the shard: ", err)
 	}
-	k.save(c, p.where.Load())
+	k.save(c, p.topo.Load())
 	if k.unsavedShards(c) != 0 || fs.Syncs() == 0 {
 		t.Error("the owner goes on before the files are durable")
 	}
 	before := fs.Syncs()
-	handed, err := p.partner.AcceptSwitchover(1, []int{0})
+	handed, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,15 +187,15 @@ func TestHandedIsDurable(t *testing.T) {
 }
 
 // TestRewriteHoldsNothingUp: files are written anew just after shards have moved. Shards are handed over meanwhile, if the older files have them.
-func TestRewriteHoldsNothingUp(t *testing.T) {
+func TestRewriteDoesNotDelaySwitchover(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()))
 	p.work(100)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
-	d := *p.where.Load()
+	d := *p.topo.Load()
 	d.Self, d.Members = 2, []topology.Member{{Number: 1, IncarnationID: 1}, {Number: 2, IncarnationID: 2}}
 	d.Members[0].InSync[0] = topology.Replica{Member: 2, IncarnationID: 2}
-	k, c := diskManager{p.partner}, p.partner.findLocal(1)
+	k, c := diskManager{p.replica}, p.replica.findLocal(1)
 	for _, lacks := range []uint64{shards, 0} {
 		c.whenApplied(func() {
 			if c.disk.completeLayout = 0; lacks > 0 {
@@ -211,28 +211,28 @@ func TestRewriteHoldsNothingUp(t *testing.T) {
 }
 
 // TestHandedIsNotReplaced: the owner hears that it may replace the copy only once what it has handed over is among the partner's own data on the disk.
-func TestHandedIsNotReplaced(t *testing.T) {
-	var secured atomic.Bool
-	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return secured.Load() } })
-	p.owner.ApplyTopology(p.where.Load())
+func TestSwitchedOverReplicaIsNotReset(t *testing.T) {
+	var durable atomic.Bool
+	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.ShardsDurable = func(uint64) bool { return durable.Load() } })
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
-	handed, err := p.partner.AcceptSwitchover(1, []int{0})
+	handed, err := p.replica.AcceptSwitchover(1, []int{0})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer handed[0].KS.Close()
-	p.partner.releaseUnneeded(p.where.Load())
-	l := p.owner.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
-	for _, want := range []uint64{0, p.where.Load().Epoch} {
+	p.replica.releaseUnneeded(p.topo.Load())
+	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	for _, want := range []uint64{0, p.topo.Load().Epoch} {
 		if got, err := l.requestUint64(t.Context(), frameGetEpoch); got != want || err != nil {
-			t.Errorf("secured %v: epoch %d, %v", secured.Load(), got, err)
+			t.Errorf("secured %v: epoch %d, %v", durable.Load(), got, err)
 		}
-		secured.Store(true)
+		durable.Store(true)
 	}
 }
 
 // TestNewestOrigin: a shard may be in the copies of several processes that had it one after the other. The last one's data counts.
-func TestNewestOrigin(t *testing.T) {
+func TestBaseLoaderPrefersNewest(t *testing.T) {
 	at := func(epoch uint64) map[int]replay.Shard {
 		return map[int]replay.Shard{0: {Epoch: epoch, KS: keyspace.New(0, 1, 0)}}
 	}
@@ -249,16 +249,16 @@ func TestNewestOrigin(t *testing.T) {
 }
 
 // TestFailedSyncStopsExchange: no shard is handed over to a partner whose files have not become durable, until it has new ones.
-func TestFailedSyncStopsExchange(t *testing.T) {
+func TestFailedSyncBlocksSwitchover(t *testing.T) {
 	p := newPair(t, 1, onDisk(t.TempDir()), func(o *Options) { o.Disk.Policy = func() persist.Policy { return persist.EverySecond } })
 	p.work(100)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
 	p.node.DecideAll(true)
-	d := *p.where.Load()
+	d := *p.topo.Load()
 	d.Epoch++
-	p.where.Advance(&d)
-	k, c, fs := diskManager{p.partner}, p.partner.findLocal(1), vfs.NewMemory()
+	p.topo.Advance(&d)
+	k, c, fs := diskManager{p.replica}, p.replica.findLocal(1), vfs.NewMemory()
 	c.whenApplied(func() {
 		_ = c.disk.files.Close()
 		c.disk.files.Spool, _ = persist.OpenSpool(fs, nil)
@@ -273,7 +273,7 @@ func TestFailedSyncStopsExchange(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*pollInterval)
 	defer cancel()
-	if err := p.owner.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
+	if err := p.primary.Switchover(ctx, 2, []int{0}, true); !errors.Is(err, context.DeadlineExceeded) || !p.synced() {
 		t.Fatal("though the sync has failed: ", err)
 	}
 	if k.unsavedShards(c) == 0 {

@@ -11,7 +11,7 @@ import (
 )
 
 // A partner whose machine does not even acknowledge packets is dropped as early as one that gossip suspects. One that only does not read is not.
-func TestSilentMachine(t *testing.T) {
+func TestUnreachableMachine(t *testing.T) {
 	p := newPair(t, 0)
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -28,10 +28,10 @@ func TestSilentMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer remote.Close()
-	l, o := newLink(ours), &remoteReplica{mgr: New(p.owner.opts)}
+	l, o := newLink(ours), &remoteReplica{mgr: New(p.primary.opts)}
 	defer o.mgr.Stop()
 	defer l.fail(errClosed)
-	o.mgr.opts.Suspected, l.synchronous = nobody, true
+	o.mgr.opts.Suspected, l.synchronous = neverSuspected, true
 	o.link.Store(l)
 	dropped := func() bool {
 		for range suspectedTimeoutTicks + 1 {
@@ -61,4 +61,4 @@ func TestSilentMachine(t *testing.T) {
 	})
 }
 
-func nobody(topology.MemberNumber) bool { return false }
+func neverSuspected(topology.MemberNumber) bool { return false }

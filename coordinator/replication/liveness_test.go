@@ -11,7 +11,7 @@ import (
 )
 
 // A partner that is suspected for nothing, as its machine is busy, is given more time from then on, up to a limit.
-func TestSilence(t *testing.T) {
+func TestAdaptiveTimeout(t *testing.T) {
 	l := &replicaLink{synchronous: true, catchUpTarget: targetReached, unresponsive: make(chan struct{}, 1)}
 	dropped := func(suspected bool) (ticks int) {
 		for l.sent++; len(l.unresponsive) == 0; ticks++ {
@@ -54,28 +54,28 @@ func TestUnsentIsBounded(t *testing.T) {
 }
 
 // A link may end for silence, as when a partner takes too long to agree to an exchange of roles. Then there is another one.
-func TestLinkThatEndsForSilence(t *testing.T) {
+func TestUnresponsiveLinkIsRedialed(t *testing.T) {
 	p := newPair(t, 0)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
-	p.owner.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(errUnresponsive)
+	p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(errUnresponsive)
 	p.until("it is in sync by another link", func() bool { return p.links.Load() > 1 && p.synced() })
 }
 
 // A partner that falls silent while it is asked, or given a shard, is dropped as at any other time.
-func TestSilenceDuringAQuestion(t *testing.T) {
+func TestUnresponsiveDuringRequest(t *testing.T) {
 	p := newPair(t, 0)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
-	p.settle()
+	p.awaitCommit()
 	p.mute.Store(true)
 	defer p.mute.Store(false)
-	d := *p.where.Load()
+	d := *p.topo.Load()
 	d.Epoch, d.Assignments = d.Epoch+1, slices.Clone(d.Assignments)
 	d.Assignments[0].UnderReplicated = true
-	p.where.Advance(&d)
-	p.owner.ApplyTopology(&d)
-	l := p.owner.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	p.topo.Advance(&d)
+	p.primary.ApplyTopology(&d)
+	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	p.until("it is asked", func() bool {
 		idle := l.requestMu.TryLock()
 		if idle {
@@ -84,22 +84,22 @@ func TestSilenceDuringAQuestion(t *testing.T) {
 		return !idle
 	})
 	p.until("it is dropped", func() bool {
-		p.owner.Tick()
+		p.primary.Tick()
 		return !p.synced()
 	})
 }
 
 // A new link leaves the partner's copy alone until that has followed the owner's directory: it may have shards to take from there.
-func TestLinkWaitsForTheDirectory(t *testing.T) {
+func TestLinkWaitsForTopology(t *testing.T) {
 	p := newPair(t, 0)
-	d := *p.where.Load()
+	d := *p.topo.Load()
 	d.Epoch++
-	p.where.Advance(&d)
-	p.owner.ApplyTopology(&d)
-	p.until("there is a link", func() bool { return p.partner.findLocal(1) != nil })
-	if time.Sleep(5 * pollInterval); p.owner.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() != nil {
+	p.topo.Advance(&d)
+	p.primary.ApplyTopology(&d)
+	p.until("there is a link", func() bool { return p.replica.findLocal(1) != nil })
+	if time.Sleep(5 * pollInterval); p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load() != nil {
 		t.Fatal("the link has begun")
 	}
-	p.partner.releaseUnneeded(&d)
+	p.replica.releaseUnneeded(&d)
 	p.until("the partner is in sync", p.synced)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // A long answer, which the socket takes in parts, comes whole although records are acknowledged meanwhile.
-func TestLongAnswer(t *testing.T) {
+func TestLongResponse(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -26,10 +26,10 @@ func TestLongAnswer(t *testing.T) {
 	defer there.Close()
 	p, l := newPair(t, 1), newLink(here)
 	defer l.fail(errClosed)
-	if err := adoptLink(p.owner.driver(), here, l); err != nil {
+	if err := adoptLink(p.primary.driver(), here, l); err != nil {
 		t.Fatal(err)
 	}
-	c := newLocalReplica(topology.Replica{}, there, p.partner)
+	c := newLocalReplica(topology.Replica{}, there, p.replica)
 	defer c.drop()
 	go func() {
 		for c.acknowledge() == nil {

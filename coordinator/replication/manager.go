@@ -28,7 +28,7 @@ type Catalog interface {
 	AddReplica(ctx context.Context, at topology.Replica, has []topology.StoredShard) error
 	DropReplica(ctx context.Context, at topology.Replica, alone, retained bool) error
 	MarkReplicated(ctx context.Context, has []topology.StoredShard) error
-	HandOver(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool) error
+	Switchover(ctx context.Context, to topology.Replica, shards []topology.StoredShard, temporary bool) error
 }
 
 // Options make Partners.

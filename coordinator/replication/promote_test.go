@@ -12,10 +12,10 @@ import (
 )
 
 // trio is a node that dies, the heir that has its log, and a holder that has the logs of both.
-type trio struct {
+type failoverRig struct {
 	*pair
-	heir, holder *Manager
-	link         *replicaLink // from the heir to the holder
+	candidate, survivor *Manager
+	link                *replicaLink // from the heir to the holder
 }
 
 // connect gives the log of a process to a node.
@@ -35,11 +35,11 @@ func connect(t *testing.T, primary topology.IncarnationID, log *changelog.Log, t
 }
 
 // newTrio returns the three when the first has died, and the end of its log has not reached one of the others: 0 is the heir.
-func newTrio(t *testing.T, behind int) *trio {
-	r := &trio{pair: newPair(t, 0)}
+func newFailoverRig(t *testing.T, behind int) *failoverRig {
+	r := &failoverRig{pair: newPair(t, 0)}
 	r.assign(1, 1, 0)
-	r.heir, r.holder = r.owner, r.partner
-	links := []*replicaLink{connect(t, 1, r.node.Log, r.heir), connect(t, 1, r.node.Log, r.holder)}
+	r.candidate, r.survivor = r.primary, r.replica
+	links := []*replicaLink{connect(t, 1, r.node.Log, r.candidate), connect(t, 1, r.node.Log, r.survivor)}
 	for _, l := range links {
 		for _, s := range r.node.Shards {
 			if err := standby.FullSync(t.Context(), s, l.log, l, nil); err != nil {
@@ -55,35 +55,35 @@ func newTrio(t *testing.T, behind int) *trio {
 			t.Fatal(err)
 		}
 	}
-	r.link = connect(t, 2, changelog.New(), r.holder)
+	r.link = connect(t, 2, changelog.New(), r.survivor)
 	replica := &remoteReplica{}
 	replica.link.Store(r.link)
-	r.heir.remote[topology.Replica{Member: 3, IncarnationID: 3}] = replica
+	r.candidate.remote[topology.Replica{Member: 3, IncarnationID: 3}] = replica
 	return r
 }
 
 // assign makes a member the owner of all shards, and the node whose directory that is.
-func (r *trio) assign(owner topology.MemberNumber, epoch uint64, promoted topology.IncarnationID) {
-	d := *r.where.Load()
-	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, owner, 3
-	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: owner, SourceLog: promoted}}
-	a := topology.Assignment{Primary: owner, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promoted, UnderReplicated: true}
+func (r *failoverRig) assign(primary topology.MemberNumber, epoch uint64, promoted topology.IncarnationID) {
+	d := *r.topo.Load()
+	d.Epoch, d.Self, d.ReplicationFactor = d.Epoch+1, primary, 3
+	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: primary, SourceLog: promoted}}
+	a := topology.Assignment{Primary: primary, SinceEpoch: 1, Epoch: epoch, PromotedFrom: promoted, UnderReplicated: true}
 	a.SurvivingReplicas[0] = 3
 	d.Assignments = slices.Repeat([]topology.Assignment{a}, shards)
-	r.where.Advance(&d)
+	r.topo.Advance(&d)
 }
 
 // TestHolders: a holder can take over from an heir that has given it no shard, whichever of the two had more of the dead node's log.
-func TestHolders(t *testing.T) {
+func TestSurvivorCanBePromoted(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		behind int
 		shares bool
 	}{{"the heir is behind", 0, true}, {"the holder is behind", 1, true}, {"the heir dies at once", 0, false}} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newTrio(t, c.behind)
+			r := newFailoverRig(t, c.behind)
 			if r.assign(2, 2, 1); c.shares {
-				all, err := r.heir.Promote(1)
+				all, err := r.candidate.Promote(1)
 				if errors.Is(r.link.cause(), errUnresponsive) {
 					t.Skip("the machine is too busy")
 				}
@@ -94,32 +94,32 @@ func TestHolders(t *testing.T) {
 				defer r.compare(all, nil)
 			}
 			r.assign(3, 3, 2)
-			r.compare(r.holder.Promote(2))
+			r.compare(r.survivor.Promote(2))
 		})
 	}
 }
 
 // TestOutcomesOutliveTwoTakeovers: a node without shards has no holders. If its heir dies at once, the next one still knows what it has committed.
-func TestOutcomesOutliveTwoTakeovers(t *testing.T) {
+func TestOutcomesSurviveTwoFailovers(t *testing.T) {
 	r := newPair(t, 0)
 	log, id := changelog.New(), changelog.Saga{ID: 7, Attempt: 1}
-	l := connect(t, 1, log, r.partner)
+	l := connect(t, 1, log, r.replica)
 	log.RewriteCommit(id)
 	log.Flush()
 	if _, err := l.request(t.Context(), frameGetInventory); err != nil {
 		t.Fatal(err)
 	}
-	connect(t, 2, changelog.New(), r.partner)
-	d := *r.where.Load()
+	connect(t, 2, changelog.New(), r.replica)
+	d := *r.topo.Load()
 	d.Epoch, d.Self, d.LastIncarnationID = d.Epoch+1, 3, 4
 	d.Members = []topology.Member{{Number: 1, IncarnationID: 4}, {Number: 2, IncarnationID: 2}, {Number: 3, IncarnationID: 3}}
 	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 2, ResolvedAs: 1, SourceLog: 1}}
-	r.partner.mu.Lock()
-	r.partner.prune(&d)
-	r.partner.mu.Unlock()
+	r.replica.mu.Lock()
+	r.replica.prune(&d)
+	r.replica.mu.Unlock()
 	d.PreviousIncarnations = []topology.PreviousIncarnation{{IncarnationID: 1, Member: 3, ResolvedAs: 1, SourceLog: 2}, {IncarnationID: 2, Member: 3, ResolvedAs: 2, SourceLog: 2}}
-	r.where.Advance(&d)
-	all, err := r.partner.Promote(2)
+	r.topo.Advance(&d)
+	all, err := r.replica.Promote(2)
 	if id.InheritedFrom = 1; err != nil || len(all.Outcomes) != 1 || all.Outcomes[0].Saga != id {
 		t.Fatalf("%+v, %v", all, err)
 	}

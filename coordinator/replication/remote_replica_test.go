@@ -30,16 +30,16 @@ const shards = 3
 type pair struct {
 	t       *testing.T
 	node    *nodetest.Node
-	where   *topology.Store
-	owner   *Manager
-	partner *Manager
+	topo    *topology.Store
+	primary *Manager
+	replica *Manager
 	breaks  chan int64  // after how many bytes of the owner's the next links break
 	mute    atomic.Bool // the partner hears nothing
 	links   atomic.Int64
 
-	mu       sync.Mutex
-	counts   bool   // the catalog counts the partner
-	promised uint64 // the log was safe up to there when the partner was counted last
+	mu                 sync.Mutex
+	inSyncSet          bool   // the catalog counts the partner
+	committedAtRemoval uint64 // the log was safe up to there when the partner was counted last
 }
 
 // AddCopy implements Catalog.
@@ -49,7 +49,7 @@ func (p *pair) AddReplica(_ context.Context, at topology.Replica, has []topology
 	if at != (topology.Replica{Member: 2, IncarnationID: 2}) || len(has) != shards {
 		p.t.Errorf("the catalog is told that %v has %v", at, has)
 	}
-	p.counts = true
+	p.inSyncSet = true
 	return nil
 }
 
@@ -58,7 +58,7 @@ func (p *pair) DropReplica(context.Context, topology.Replica, bool, bool) error 
 	time.Sleep(time.Millisecond)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.promised, p.counts = p.node.Log.Committed(), false
+	p.committedAtRemoval, p.inSyncSet = p.node.Log.Committed(), false
 	return nil
 }
 
@@ -66,18 +66,18 @@ func (p *pair) DropReplica(context.Context, topology.Replica, bool, bool) error 
 func (p *pair) MarkReplicated(context.Context, []topology.StoredShard) error { return nil }
 
 // HandOver implements Catalog.
-func (p *pair) HandOver(context.Context, topology.Replica, []topology.StoredShard, bool) error {
+func (p *pair) Switchover(context.Context, topology.Replica, []topology.StoredShard, bool) error {
 	return errIncomplete
 }
 
 // conn is the owner's end of a link.
-type conn struct {
+type faultyConn struct {
 	net.Conn
 	pair *pair
 	left atomic.Int64
 }
 
-func (c *conn) Write(b []byte) (int, error) {
+func (c *faultyConn) Write(b []byte) (int, error) {
 	for c.pair.mute.Load() {
 		time.Sleep(time.Millisecond)
 	}
@@ -102,13 +102,13 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 	for i := range d.Assignments {
 		d.Assignments[i] = topology.Assignment{Primary: 1, Epoch: 1}
 	}
-	p.where = topology.NewStore(d)
+	p.topo = topology.NewStore(d)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	o := Options{
-		Catalog: p, Log: log, Topology: p.where, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
+		Catalog: p, Log: log, Topology: p.topo, Shards: p.node.Shards, Outcomes: func() []changelog.Saga { return nil },
 		Suspected: func(topology.MemberNumber) bool { return true },
 		Memory:    Memory{HasHeadroom: func(topology.MemberNumber) bool { return true }, Headroom: func() int64 { return math.MaxInt64 }},
 		Isolated:  func() bool { return false }, Logger: slog.New(slog.DiscardHandler),
@@ -127,7 +127,7 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 			if seed%2 == 1 {
 				return c, err // a socket
 			}
-			limited := &conn{Conn: c, pair: p}
+			limited := &faultyConn{Conn: c, pair: p}
 			select {
 			case at := <-p.breaks:
 				limited.left.Store(at)
@@ -136,13 +136,13 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 			return limited, err
 		},
 	}
-	p.owner = New(o)
+	p.primary = New(o)
 	o.Catalog = nil
 	for _, f := range change {
 		f(&o)
 	}
-	p.partner = New(o)
-	p.partner.releaseUnneeded(d) // A link starts only after the replica has followed the primary's directory.
+	p.replica = New(o)
+	p.replica.releaseUnneeded(d) // A link starts only after the replica has followed the primary's directory.
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
 		for {
@@ -150,14 +150,14 @@ func newPair(t *testing.T, seed uint64, change ...func(*Options)) *pair {
 			if err != nil {
 				return
 			}
-			p.partner.Accept(&d.Members[0], c)
+			p.replica.Accept(&d.Members[0], c)
 		}
 	})
 	t.Cleanup(func() {
 		l.Close()
 		accepting.Wait()
-		p.owner.Stop()
-		p.partner.Stop()
+		p.primary.Stop()
+		p.replica.Stop()
 	})
 	return p
 }
@@ -187,13 +187,13 @@ func (p *pair) until(what string, is func() bool) {
 func (p *pair) synced() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.counts
+	return p.inSyncSet
 }
 
 // take takes over from the node, which has ended, and compares what the partner has.
-func (p *pair) take() {
+func (p *pair) promoteAndCompare() {
 	p.t.Helper()
-	p.compare(p.partner.Promote(1))
+	p.compare(p.replica.Promote(1))
 }
 
 // compare compares a copy with what the node has.
@@ -215,7 +215,7 @@ func (p *pair) compare(all *replay.State, err error) {
 }
 
 // settle waits until the log is safe.
-func (p *pair) settle() {
+func (p *pair) awaitCommit() {
 	p.t.Helper()
 	p.node.Log.Flush()
 	for end := time.Now().Add(time.Minute); p.node.Log.Committed() < p.node.Log.Last(); time.Sleep(100 * time.Microsecond) {
@@ -226,16 +226,16 @@ func (p *pair) settle() {
 }
 
 // TestPartner: a partner that the catalog counts has all that is safe.
-func TestPartner(t *testing.T) {
+func TestInSyncReplicaIsComplete(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			p := newPair(t, seed)
 			p.work(3000)
-			p.owner.ApplyTopology(p.where.Load())
+			p.primary.ApplyTopology(p.topo.Load())
 			p.until("the partner is in sync", p.synced)
 			p.work(2000)
-			p.settle()
-			p.take()
+			p.awaitCommit()
+			p.promoteAndCompare()
 		})
 	}
 }
@@ -249,19 +249,19 @@ func TestBrokenLinks(t *testing.T) {
 	for n := range links {
 		p.breaks <- 1 + p.node.Rand.Int64N(1<<(5+n/2))
 	}
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync by a whole link", func() bool { return p.synced() && p.links.Load() > links })
-	p.settle()
-	p.take()
+	p.awaitCommit()
+	p.promoteAndCompare()
 }
 
 // TestSilentPartner: the log is not safe while a partner that is counted says nothing, and is once the catalog has dropped
 // it.
-func TestSilentPartner(t *testing.T) {
+func TestUnresponsiveReplica(t *testing.T) {
 	p := newPair(t, 0)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
-	p.settle()
+	p.awaitCommit()
 	p.mute.Store(true)
 	p.work(100)
 	p.node.Shards[0].Call(func(*engine.Engine) { p.node.Clients[0].Do("SET a b") })
@@ -270,13 +270,13 @@ func TestSilentPartner(t *testing.T) {
 		t.Fatal("what the partner lacks counts as safe")
 	}
 	for range suspectedTimeoutTicks {
-		p.owner.Tick()
+		p.primary.Tick()
 	}
 	if !p.synced() {
 		t.Fatal("the partner is dropped too early")
 	}
-	p.owner.Tick()
-	p.settle()
+	p.primary.Tick()
+	p.awaitCommit()
 	if p.synced() {
 		t.Fatal("what the partner lacks counts as safe, and the catalog counts it")
 	}
@@ -286,17 +286,17 @@ func TestSilentPartner(t *testing.T) {
 	if p.links.Load() != 1 {
 		t.Error("the partner has got another copy of all")
 	}
-	p.settle()
-	p.take()
+	p.awaitCommit()
+	p.promoteAndCompare()
 }
 
 // TestLargeValue: a value of many megabytes is no silence, and comes whole.
 func TestLargeValue(t *testing.T) {
 	p := newPair(t, 1)
-	p.owner.ApplyTopology(p.where.Load())
+	p.primary.ApplyTopology(p.topo.Load())
 	p.until("the partner is in sync", p.synced)
 	value := strings.Repeat("0123456789abcdef", 1<<20)
-	l := p.owner.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
+	l := p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load()
 	const tries = 50 // this goroutine may not run often enough while one value travels
 	for try, ticks := 0, 0; ticks <= suspectedTimeoutTicks; try++ {
 		if try == tries {
@@ -311,7 +311,7 @@ func TestLargeValue(t *testing.T) {
 			seen = l.received
 			l.mu.Unlock()
 			if more {
-				p.owner.Tick()
+				p.primary.Tick()
 				ticks++
 			}
 		}
@@ -319,11 +319,11 @@ func TestLargeValue(t *testing.T) {
 	if !p.synced() || p.links.Load() != 1 {
 		t.Error("the partner was dropped")
 	}
-	p.take()
+	p.promoteAndCompare()
 }
 
 // TestHas: what a partner says of its shards comes back, and nonsense is refused.
-func TestHas(t *testing.T) {
+func TestParseInventory(t *testing.T) {
 	if _, err := parseInventory(make([]byte, 17)); err == nil {
 		t.Error("17 bytes are taken")
 	}
@@ -335,24 +335,24 @@ func TestHas(t *testing.T) {
 
 // TestLinksGoOn: a link that breaks goes on where the partner was, wherever that is, and copies no shard again. What is too old is
 // copied.
-func TestLinksGoOn(t *testing.T) {
+func TestLinksResume(t *testing.T) {
 	for seed := range uint64(6) {
 		p := newPair(t, seed)
 		p.work(1000)
-		p.owner.ApplyTopology(p.where.Load())
+		p.primary.ApplyTopology(p.topo.Load())
 		p.until("the partner is in sync", p.synced)
 		const breaks = 8
 		for n := range breaks {
 			p.work(300)
-			p.owner.Tick()
-			before := p.owner.Stats()
-			p.owner.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
-			p.until("the link is another one", func() bool { return p.owner.Stats().Resumed > before.Resumed && p.synced() })
-			if now := p.owner.Stats(); now.FullSyncs != shards || now.ResumeFailures != 0 {
+			p.primary.Tick()
+			before := p.primary.Stats()
+			p.primary.remote[topology.Replica{Member: 2, IncarnationID: 2}].link.Load().fail(net.ErrClosed)
+			p.until("the link is another one", func() bool { return p.primary.Stats().Resumed > before.Resumed && p.synced() })
+			if now := p.primary.Stats(); now.FullSyncs != shards || now.ResumeFailures != 0 {
 				t.Fatalf("seed %d, after %d breaks: %+v", seed, n+1, now)
 			}
 		}
-		p.settle()
-		p.take()
+		p.awaitCommit()
+		p.promoteAndCompare()
 	}
 }

@@ -137,7 +137,7 @@ func (r *remoteReplica) switchover(ctx context.Context, l *replicaLink, list []i
 		err = r.awaitCatchUp(ctx, l, epochs)
 	}
 	if err == nil {
-		if err = r.mgr.opts.Catalog.HandOver(r.mgr.ctx, r.id, epochs, temporary); err != nil {
+		if err = r.mgr.opts.Catalog.Switchover(r.mgr.ctx, r.id, epochs, temporary); err != nil {
 			l.fail(err) // the catalog does not count the partner any more
 		}
 	}

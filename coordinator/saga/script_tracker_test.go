@@ -3,7 +3,7 @@ package saga
 import "testing"
 
 // kills checks what SCRIPT KILL finds and ends.
-func (r *ScriptTracker) kills(t *testing.T, running, killed int) {
+func (r *ScriptTracker) expectKill(t *testing.T, running, killed int) {
 	t.Helper()
 	if n, k := r.Kill(EvalScript); n != running || k != killed {
 		t.Errorf("%d run and %d were killed, want %d and %d", n, k, running, killed)
@@ -12,7 +12,7 @@ func (r *ScriptTracker) kills(t *testing.T, running, killed int) {
 
 func TestKillChoosesSlowScripts(t *testing.T) {
 	var r ScriptTracker
-	r.kills(t, 0, 0)
+	r.expectKill(t, 0, 0)
 	r.Tick(1000, 50)
 	a, b, c := r.begin(1, 1000, nil), r.begin(2, 1010, nil), r.begin(3, 1060, nil)
 	if slow := r.Tick(1049, 50); len(slow) != 0 || r.Busy() {
@@ -27,7 +27,7 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 	if !r.mayWrite(b) {
 		t.Error("a script that was not killed may not write")
 	}
-	r.kills(t, 3, 1)
+	r.expectKill(t, 3, 1)
 	if !a.kill.Load() || b.kill.Load() || c.kill.Load() {
 		t.Error("not the slow script that has not written was killed")
 	}
@@ -40,12 +40,12 @@ func TestKillChoosesSlowScripts(t *testing.T) {
 	if r.end(b); r.Busy() {
 		t.Error("busy with a script that is not slow")
 	}
-	r.kills(t, 1, 1)
+	r.expectKill(t, 1, 1)
 	if !c.kill.Load() {
 		t.Error("the only script was not killed")
 	}
 	r.end(c)
-	r.kills(t, 0, 0)
+	r.expectKill(t, 0, 0)
 }
 
 // Without slow scripts the oldest is killed, and only that one.
@@ -55,7 +55,7 @@ func TestKillWithoutThreshold(t *testing.T) {
 	if slow := r.Tick(1<<40, 0); len(slow) != 0 || r.Busy() {
 		t.Fatalf("slow without a threshold: %v", slow)
 	}
-	r.kills(t, 2, 1)
+	r.expectKill(t, 2, 1)
 	if young.kill.Load() || !old.kill.Load() {
 		t.Error("not the oldest was killed")
 	}
@@ -63,7 +63,7 @@ func TestKillWithoutThreshold(t *testing.T) {
 
 // A script that begins long after its call, as the last of a transaction does,
 // is not slow at once; and a clock that is set back makes none slow later.
-func TestTimeOfScripts(t *testing.T) {
+func TestScriptExecutionTime(t *testing.T) {
 	var r ScriptTracker
 	r.Tick(5000, 100)
 	r.begin(1, 1000, nil)
@@ -79,7 +79,7 @@ func TestTimeOfScripts(t *testing.T) {
 	}
 }
 
-func TestEndOfTheNode(t *testing.T) {
+func TestKillAll(t *testing.T) {
 	var r ScriptTracker
 	s := r.begin(1, 1, nil)
 	r.mayWrite(s)

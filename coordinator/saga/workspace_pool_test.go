@@ -16,7 +16,7 @@ func workspaceEnv() *Env {
 }
 
 // A node keeps few workspaces, and none that a defect has left in the middle of a command.
-func TestKeptWorkspaces(t *testing.T) {
+func TestIdleWorkspaces(t *testing.T) {
 	env := workspaceEnv()
 	var open []*workspace
 	for range maxIdleWorkspaces + 3 {
@@ -37,7 +37,7 @@ func TestKeptWorkspaces(t *testing.T) {
 }
 
 // A workspace of before the clock was set back is not used any more.
-func TestWorkspacesFollowTheClock(t *testing.T) {
+func TestWorkspaceIsDroppedAfterClockSetBack(t *testing.T) {
 	env := workspaceEnv()
 	d := env.openWorkspace(enginetest.StartTime)
 	d.engine.KS.Advance(enginetest.StartTime + workspaceMinTTL)

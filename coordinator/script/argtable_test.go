@@ -9,7 +9,7 @@ import (
 
 // What a script does to KEYS and ARGV is gone in the next run, which has the
 // same interpreter.
-func TestWordsAreFresh(t *testing.T) {
+func TestArgTablesAreReset(t *testing.T) {
 	e := New(Options{Idle: 1})
 	const look = `
 		local n, extra = 0, 0
@@ -35,7 +35,7 @@ func TestWordsAreFresh(t *testing.T) {
 	}
 }
 
-func TestManyWords(t *testing.T) {
+func TestManyArgs(t *testing.T) {
 	e := New(Options{Idle: 1})
 	for _, n := range []int{0, 1, retainedArgs, retainedArgs + 1, 1000, 1} {
 		var keys, args [][]byte

@@ -55,7 +55,7 @@ func TestCache(t *testing.T) {
 	}
 }
 
-func TestShareKeepsNothingFromBeforeAFlush(t *testing.T) {
+func TestAddFromPeerAfterFlush(t *testing.T) {
 	e, other := New(Options{}), New(Options{})
 	sha, err := other.Load([]byte("return 1"))
 	if err != nil {
@@ -72,7 +72,7 @@ func TestShareKeepsNothingFromBeforeAFlush(t *testing.T) {
 
 }
 
-func TestCallerDefectIsCounted(t *testing.T) {
+func TestCallerPanicIsCounted(t *testing.T) {
 	e := New(Options{})
 	got := eval(t, e, "return redis.pcall('boom')", Request{})
 	if !strings.Contains(got, errPanic.Error()) || e.Recovered() != 1 {
@@ -80,7 +80,7 @@ func TestCallerDefectIsCounted(t *testing.T) {
 	}
 }
 
-func TestRunsAtOnce(t *testing.T) {
+func TestConcurrentRuns(t *testing.T) {
 	e := New(Options{Idle: 2})
 	var wg sync.WaitGroup
 	for g := range 4 {

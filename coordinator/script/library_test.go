@@ -35,7 +35,7 @@ func asFunction(t testing.TB, e *Engine, body string, req Request) string {
 }
 
 // TestVariablesOfLibraries: a function may keep its arguments, but not without bounds, and nothing of a call that was aborted.
-func TestVariablesOfLibraries(t *testing.T) {
+func TestLibraryVariables(t *testing.T) {
 	e := New(Options{})
 	l, err := e.ReadLibrary(libraryOf("local kept = {}", "kept[#kept+1] = ARGV redis.pcall(ARGV[1]) return #kept..kept[1][1]"))
 	if err != nil {
@@ -57,7 +57,7 @@ func TestVariablesOfLibraries(t *testing.T) {
 }
 
 // TestArgumentsThatAreKept: wherever a function keeps an argument, that does not share the memory of the client's input.
-func TestArgumentsThatAreKept(t *testing.T) {
+func TestRetainedArgumentsAreCopied(t *testing.T) {
 	for locals, body := range map[string]string{
 		"local a":                "a = a or ARGV[1] return a",
 		"local a, b = false, 1":  "b, a = 2, a or ARGV return a[1]",

@@ -68,7 +68,7 @@ func TestReadAndFormat(t *testing.T) {
 	}
 }
 
-func TestReadRefuses(t *testing.T) {
+func TestReadRejectsMalformedReplies(t *testing.T) {
 	for _, input := range []string{
 		"?\r\n", "\r\n", "+OK\n", "$-2\r\n", "$x\r\n", "$99999999999\r\n", "*-2\r\n", "$2\r\nabcd",
 		"*1\r\n?\r\n", strings.Repeat("*1\r\n", maxDepth+2),

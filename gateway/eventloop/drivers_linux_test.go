@@ -19,8 +19,8 @@ var drivers = map[string]func(t *testing.T, h Handler) Driver{
 
 const testLoops = 2
 
-func newEpoll(t *testing.T, h Handler, ownProcs bool) Driver {
-	d, err := New(Options{Loops: testLoops, DedicatedProcs: ownProcs}, h, keepAlive)
+func newEpoll(t *testing.T, h Handler, dedicatedProcs bool) Driver {
+	d, err := New(Options{Loops: testLoops, DedicatedProcs: dedicatedProcs}, h, keepAlive)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func openFiles() int {
 // Clients beyond the limit of open files wait until others have gone. The
 // listener neither spins meanwhile nor is lost.
 func TestOutOfFiles(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
 			t.Fatal(err)
@@ -36,10 +36,10 @@ func TestOutOfFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		clients[0].session() // the first are taken
-		before := h.turns.Load()
+		before := h.iterations.Load()
 		const watched = 10 * acceptBackoff
 		time.Sleep(watched)
-		if iterations := h.turns.Load() - before; iterations > 10*int64(watched/acceptBackoff) {
+		if iterations := h.iterations.Load() - before; iterations > 10*int64(watched/acceptBackoff) {
 			t.Errorf("%d turns while there was nothing to do", iterations)
 		}
 		restore()
@@ -80,8 +80,8 @@ func limitFiles(t *testing.T, n uint64) (restore func()) {
 
 // An event of a connection that was closed in the same turn is not taken for
 // one of the connection that has its place now, nor for a listener's.
-func TestEventOfAClosedConnection(t *testing.T) {
-	h := &house{t: t, sessions: map[string]*echo{}}
+func TestStaleEventIsIgnored(t *testing.T) {
+	h := &harness{t: t, sessions: map[string]*echoSession{}}
 	d := drivers["epoll"](t, h).(*Epoll)
 	defer d.Close()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -111,7 +111,7 @@ func TestEventOfAClosedConnection(t *testing.T) {
 
 // Replies that the sockets have not taken yet when the input ends are sent.
 func TestEndOfInputDoesNotCutReplies(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.SetReadBuffer(smallWindow)
 		e := c.session()

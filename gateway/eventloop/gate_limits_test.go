@@ -12,15 +12,15 @@ import (
 )
 
 // flooded is a node whose log does not become safe, with clients that send for as long as they are read.
-type flooded struct {
+type floodedNode struct {
 	log *changelog.Log
 	// writes makes all input a record, with one byte of output. Else all input is output.
-	writes bool
-	taken  atomic.Int64 // bytes of input
+	writes   bool
+	consumed atomic.Int64 // bytes of input
 }
 
 type flooder struct {
-	*flooded
+	*floodedNode
 	c *Conn
 }
 
@@ -31,7 +31,7 @@ func (f flooder) Data(in []byte) int {
 		out = in[:1]
 	}
 	f.c.W.Buf, f.c.W.After = append(f.c.W.Buf, out...), f.log.Last()
-	f.taken.Add(int64(len(in)))
+	f.consumed.Add(int64(len(in)))
 	return len(in)
 }
 
@@ -52,16 +52,16 @@ func TestGateLimits(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, portable := range []bool{false, true} {
-				f := &flooded{log: changelog.New(), writes: c.writes}
+				f := &floodedNode{log: changelog.New(), writes: c.writes}
 				slow := f.log.AddReader(func(*changelog.Reader, []byte, uint64) {})
 				f.log.RewriteCommit(changelog.Saga{})
 				done := f.flood(t, portable, c.clients, c.each)
 				f.await(t, c.limit*9/10)
-				for before := int64(0); before != f.taken.Load(); time.Sleep(100 * time.Millisecond) {
-					before = f.taken.Load()
+				for before := int64(0); before != f.consumed.Load(); time.Sleep(100 * time.Millisecond) {
+					before = f.consumed.Load()
 				}
-				if most := int64(c.limit + 2*c.clients*ReadBufferSize); f.taken.Load() > most {
-					t.Errorf("portable %v: %d bytes were taken, more than %d", portable, f.taken.Load(), most)
+				if most := int64(c.limit + 2*c.clients*ReadBufferSize); f.consumed.Load() > most {
+					t.Errorf("portable %v: %d bytes were taken, more than %d", portable, f.consumed.Load(), most)
 				}
 				slow.Close()
 				f.await(t, c.clients*c.each)
@@ -72,18 +72,18 @@ func TestGateLimits(t *testing.T) {
 }
 
 // await waits until so many bytes were taken.
-func (f *flooded) await(t *testing.T, bytes int) {
+func (f *floodedNode) await(t *testing.T, bytes int) {
 	t.Helper()
-	for end := time.Now().Add(patience); f.taken.Load() < int64(bytes); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); f.consumed.Load() < int64(bytes); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("only %d bytes of %d were taken", f.taken.Load(), bytes)
+			t.Fatalf("only %d bytes of %d were taken", f.consumed.Load(), bytes)
 		}
 	}
 }
 
 // flood starts the node and its clients, and returns what ends them.
-func (f *flooded) flood(t *testing.T, portable bool, clients, each int) (done func()) {
-	d, err := New(Options{Loops: 2, Portable: portable, Log: f.log}, &house{t: t}, keepAlive)
+func (f *floodedNode) flood(t *testing.T, portable bool, clients, each int) (done func()) {
+	d, err := New(Options{Loops: 2, Portable: portable, Log: f.log}, &harness{t: t}, keepAlive)
 	if err != nil {
 		t.Fatal(err)
 	}

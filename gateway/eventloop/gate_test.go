@@ -10,19 +10,19 @@ import (
 )
 
 // neverSafe answers everything with what is never safe.
-type neverSafe struct{ c *Conn }
+type neverCommitted struct{ c *Conn }
 
-func (u neverSafe) Data(in []byte) int {
+func (u neverCommitted) Data(in []byte) int {
 	u.c.W.Buf, u.c.W.After = append(u.c.W.Buf, in...), 1
 	return len(in)
 }
 
-func (neverSafe) Closed() {}
+func (neverCommitted) Closed() {}
 
 // TestGiveUp: a client whose reply can never leave hears that at last.
-func TestGiveUp(t *testing.T) {
+func TestCloseHeldConns(t *testing.T) {
 	for _, portable := range []bool{false, true} {
-		d, err := New(Options{Loops: 2, Portable: portable, Log: changelog.New()}, &house{t: t}, keepAlive)
+		d, err := New(Options{Loops: 2, Portable: portable, Log: changelog.New()}, &harness{t: t}, keepAlive)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -31,7 +31,7 @@ func TestGiveUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := d.Serve(l.(*net.TCPListener), func(c *Conn, _ any) Session { return neverSafe{c} }); err != nil {
+		if err := d.Serve(l.(*net.TCPListener), func(c *Conn, _ any) Session { return neverCommitted{c} }); err != nil {
 			t.Fatal(err)
 		}
 		conn, err := net.Dial("tcp", l.Addr().String())
@@ -48,7 +48,7 @@ func TestGiveUp(t *testing.T) {
 			t.Errorf("portable %v: it has answered %d bytes, or ended: %v", portable, n, err)
 		}
 		d.CloseHeldConns()
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
+		_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 		if n, err := conn.Read(b); n != 0 || err != io.EOF {
 			t.Errorf("portable %v: %d bytes, %v", portable, n, err)
 		}

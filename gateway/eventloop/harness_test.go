@@ -15,7 +15,7 @@ import (
 )
 
 // patience is how long a test waits for what must happen at last.
-const patience = 60 * time.Second
+const waitTimeout = 60 * time.Second
 
 // smallWindow is the buffer of a client that reads slowly. With less than a segment of loopback, TCP would wait for its timers.
 const smallWindow = 64 << 10
@@ -38,17 +38,17 @@ func newPortable(t *testing.T, h Handler) Driver {
 //	q      answers "bye", then closes        k  closes now
 //	oADDR  pauses, or resumes, the session of that client, if it is of the same loop
 //	cADDR  closes it, likewise
-type house struct {
-	t      *testing.T
-	driver Driver
-	addr   string
-	secure string // the address that speaks TLS
-	turns  atomic.Int64
+type harness struct {
+	t          *testing.T
+	driver     Driver
+	addr       string
+	tlsAddr    string // the address that speaks TLS
+	iterations atomic.Int64
 	// together is the most arrivals that were shown at once.
-	together atomic.Int64
+	maxBatch atomic.Int64
 
 	mu       sync.Mutex
-	sessions map[string]*echo // by the client's address
+	sessions map[string]*echoSession // by the client's address
 	clients  []net.Conn
 	refuse   bool
 	opened   int
@@ -57,36 +57,36 @@ type house struct {
 	done     int // commands done
 }
 
-type echo struct {
-	h      *house
-	c      *Conn
-	inside atomic.Int32
-	ended  atomic.Bool
-	shown  []byte // what is to come next, as Arrived has it
+type echoSession struct {
+	h          *harness
+	c          *Conn
+	inside     atomic.Int32
+	ended      atomic.Bool
+	prefetched []byte // what is to come next, as Arrived has it
 }
 
-func (h *house) NewWorker() any { return new(int) }
+func (h *harness) NewWorker() any { return new(int) }
 
-func (h *house) EndIteration(any) (mayYield bool) {
-	h.turns.Add(1)
+func (h *harness) EndIteration(any) (mayYield bool) {
+	h.iterations.Add(1)
 	return true
 }
 
-func (h *house) Prefetch(_ any, list []Input) {
-	h.together.Store(max(h.together.Load(), int64(len(list))))
+func (h *harness) Prefetch(_ any, list []Input) {
+	h.maxBatch.Store(max(h.maxBatch.Load(), int64(len(list))))
 	for _, a := range list {
-		e, ok := a.Session.(*echo)
+		e, ok := a.Session.(*echoSession)
 		if !ok { // a test has brought its own
 			continue
 		}
-		if len(e.shown) > 0 {
+		if len(e.prefetched) > 0 {
 			h.t.Error("shown again before it came")
 		}
-		e.shown = append(e.shown, a.In...)
+		e.prefetched = append(e.prefetched, a.In...)
 	}
 }
 
-func (h *house) Open(c *Conn, worker any) Session {
+func (h *harness) Open(c *Conn, worker any) Session {
 	if c.Worker() != worker {
 		h.t.Error("Open is given another worker than the connection has")
 	}
@@ -96,14 +96,14 @@ func (h *house) Open(c *Conn, worker any) Session {
 		c.W.Raw([]byte("no\n"))
 		return nil
 	}
-	e := &echo{h: h, c: c}
+	e := &echoSession{h: h, c: c}
 	h.sessions[c.Remote] = e
 	h.opened++
 	return e
 }
 
 // enter checks that nothing else runs for the session at the moment.
-func (e *echo) enter() func() {
+func (e *echoSession) enter() func() {
 	if e.inside.Add(1) != 1 {
 		e.h.t.Error("two calls at once")
 	}
@@ -113,7 +113,7 @@ func (e *echo) enter() func() {
 	return func() { e.inside.Add(-1) }
 }
 
-func (e *echo) Closed() {
+func (e *echoSession) Closed() {
 	// Data may be under way: a command closes.
 	if !e.ended.CompareAndSwap(false, true) {
 		e.h.t.Error("Closed was called twice")
@@ -124,15 +124,15 @@ func (e *echo) Closed() {
 	delete(e.h.sessions, e.c.Remote)
 }
 
-func (e *echo) Data(in []byte) (consumed int) {
+func (e *echoSession) Data(in []byte) (consumed int) {
 	defer e.enter()()
 	if e.c.Paused() || e.c.Closing() || len(e.c.W.Buf) >= SoftOutputLimit {
 		e.h.t.Error("Data was called on a connection that must wait")
 	}
-	if !bytes.HasPrefix(in, e.shown) {
-		e.h.t.Errorf("shown %.20q, given %.20q", e.shown, in)
+	if !bytes.HasPrefix(in, e.prefetched) {
+		e.h.t.Errorf("shown %.20q, given %.20q", e.prefetched, in)
 	}
-	e.shown = nil
+	e.prefetched = nil
 	for !e.c.Paused() && !e.c.Closing() && len(e.c.W.Buf) < SoftOutputLimit {
 		n := bytes.IndexByte(in[consumed:], '\n')
 		if n < 0 {
@@ -147,7 +147,7 @@ func (e *echo) Data(in []byte) (consumed int) {
 	return consumed
 }
 
-func (e *echo) do(line string) {
+func (e *echoSession) do(line string) {
 	e.h.mu.Lock()
 	e.h.done++
 	e.h.mu.Unlock()
@@ -175,12 +175,12 @@ func (e *echo) do(line string) {
 	case 'k':
 		e.c.Close()
 	case 'o', 'c':
-		e.beside(line[1:], line[0] == 'c')
+		e.controlOther(line[1:], line[0] == 'c')
 	}
 }
 
 // beside does something to another session of the loop.
-func (e *echo) beside(addr string, closes bool) {
+func (e *echoSession) controlOther(addr string, closes bool) {
 	e.h.mu.Lock()
 	o := e.h.sessions[addr]
 	e.h.mu.Unlock()
@@ -197,11 +197,11 @@ func (e *echo) beside(addr string, closes bool) {
 
 // each runs a test against every driver, and sees to it that nothing is left
 // of it: no session, goroutine or file.
-func each(t *testing.T, f func(t *testing.T, h *house)) {
+func eachDriver(t *testing.T, f func(t *testing.T, h *harness)) {
 	for name, make := range drivers {
 		t.Run(name, func(t *testing.T) {
 			goroutines, files := runtime.NumGoroutine(), openFiles()
-			h := &house{t: t, sessions: map[string]*echo{}}
+			h := &harness{t: t, sessions: map[string]*echoSession{}}
 			h.driver = make(t, h)
 			l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 			if err != nil {
@@ -209,7 +209,7 @@ func each(t *testing.T, f func(t *testing.T, h *house)) {
 			}
 			h.addr = l.Addr().String()
 			if name == withTLS {
-				h.secure = h.addr
+				h.tlsAddr = h.addr
 				go tlsServer(t, h.Open).Serve(h.driver, l)
 				h.driver = withListener{h.driver, l}
 			} else if err := h.driver.Serve(l, h.Open); err != nil {
@@ -231,9 +231,9 @@ func each(t *testing.T, f func(t *testing.T, h *house)) {
 }
 
 // await waits until a condition holds.
-func (h *house) await(what string, ok func() bool) {
+func (h *harness) await(what string, ok func() bool) {
 	h.t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			h.t.Fatalf("not in time: %s", what)
 		}
@@ -243,14 +243,14 @@ func (h *house) await(what string, ok func() bool) {
 // client is one that a test plays.
 type client struct {
 	*net.TCPConn
-	h   *house
+	h   *harness
 	in  *bufio.Reader
 	out io.Writer
 }
 
 func (c *client) Write(b []byte) (int, error) { return c.out.Write(b) }
 
-func (h *house) dial() *client {
+func (h *harness) dial() *client {
 	h.t.Helper()
 	c, err := net.Dial("tcp", h.addr)
 	if err != nil {
@@ -259,10 +259,10 @@ func (h *house) dial() *client {
 	h.mu.Lock()
 	h.clients = append(h.clients, c)
 	h.mu.Unlock()
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(waitTimeout))
 	sock := c.(*net.TCPConn)
-	if h.addr == h.secure {
-		c = shakeHands(h.t, c)
+	if h.addr == h.tlsAddr {
+		c = clientHandshake(h.t, c)
 	}
 	return &client{TCPConn: sock, h: h, in: bufio.NewReader(c), out: c}
 }
@@ -294,9 +294,9 @@ func (c *client) expectEnd(n int) {
 }
 
 // session returns the server's side of a client.
-func (c *client) session() *echo {
+func (c *client) session() *echoSession {
 	c.h.t.Helper()
-	var e *echo
+	var e *echoSession
 	c.h.await("the session is open", func() bool {
 		c.h.mu.Lock()
 		defer c.h.mu.Unlock()
@@ -317,19 +317,19 @@ func (c *client) hold() (release func()) {
 	return func() { close(free) }
 }
 
-func (h *house) closedCount() int {
+func (h *harness) closedCount() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.closed
 }
 
-func (h *house) doneCount() int {
+func (h *harness) doneCount() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.done
 }
 
-func (h *house) mostOutput() int {
+func (h *harness) maxOutput() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.output

@@ -30,9 +30,9 @@ func TestIdleConnectionsTakeLittleMemory(t *testing.T) {
 			}
 			defer g.Stop()
 			const conns = 400
-			open(t, g, 20) // what the first ones make is not theirs
+			openClients(t, g, 20) // what the first ones make is not theirs
 			before := inUse()
-			open(t, g, conns)
+			openClients(t, g, conns)
 			each := (int64(inUse()) - int64(before)) / conns // the test's own ends included
 			t.Logf("%d bytes for a connection", each)
 			if each > most {
@@ -43,7 +43,7 @@ func TestIdleConnectionsTakeLittleMemory(t *testing.T) {
 }
 
 // open opens connections that have said something.
-func open(t *testing.T, g *server.Gateway, n int) {
+func openClients(t *testing.T, g *server.Gateway, n int) {
 	t.Helper()
 	reply := make([]byte, 100)
 	for range n {

@@ -13,14 +13,14 @@ import (
 )
 
 // tells answers each line with whose goroutine has read it.
-type tells struct {
+type threadReporter struct {
 	c     *Conn
 	outer *atomic.Int64 // the thread of the outer loop's loop
 }
 
-func (v tells) Closed() {}
+func (v threadReporter) Closed() {}
 
-func (v tells) Data(in []byte) int {
+func (v threadReporter) Data(in []byte) int {
 	n := strings.LastIndexByte(string(in), '\n') + 1
 	for range strings.Count(string(in), "\n") {
 		v.c.W.Raw([]byte(map[bool]string{true: "outer\n", false: "own\n"}[int64(unix.Gettid()) == v.outer.Load()]))
@@ -30,14 +30,14 @@ func (v tells) Data(in []byte) int {
 
 // A nested loop is served whatever its outer loop does, and by the outer loop whenever that can.
 func TestNested(t *testing.T) {
-	outer, err := NewEpoll(Options{Loops: 1}, &house{}, keepAlive)
+	outer, err := NewEpoll(Options{Loops: 1}, &harness{}, keepAlive)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var thread atomic.Int64
 	var slow atomic.Bool
 	outer.loops[0].post(func() { runtime.LockOSThread(); thread.Store(int64(unix.Gettid())) })
-	nested, err := NewEpoll(Options{Loops: 1, Outer: outer, NonBlocking: func() bool { return !slow.Load() }}, &house{}, keepAlive)
+	nested, err := NewEpoll(Options{Loops: 1, Outer: outer, NonBlocking: func() bool { return !slow.Load() }}, &harness{}, keepAlive)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestNested(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := nested.Serve(l, func(c *Conn, _ any) Session { return tells{c, &thread} }); err != nil {
+	if err := nested.Serve(l, func(c *Conn, _ any) Session { return threadReporter{c, &thread} }); err != nil {
 		t.Fatal(err)
 	}
 	c, err := net.Dial("tcp", l.Addr().String())
@@ -54,7 +54,7 @@ func TestNested(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(waitTimeout))
 	in := bufio.NewReader(c)
 	until := func(text, want string) {
 		t.Helper()

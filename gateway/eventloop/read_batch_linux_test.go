@@ -9,8 +9,8 @@ import (
 )
 
 // eachLoop is each for the drivers whose loops have several connections.
-func eachLoop(t *testing.T, f func(t *testing.T, h *house)) {
-	each(t, func(t *testing.T, h *house) {
+func eachEpollDriver(t *testing.T, f func(t *testing.T, h *harness)) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		if len(h.driver.Workers()) > 0 {
 			f(t, h)
 		}
@@ -18,7 +18,7 @@ func eachLoop(t *testing.T, f func(t *testing.T, h *house)) {
 }
 
 // sameLoop dials until n clients share a loop.
-func (h *house) sameLoop(n int) []*client {
+func (h *harness) sameLoop(n int) []*client {
 	of := map[any][]*client{}
 	for {
 		c := h.dial()
@@ -38,7 +38,7 @@ func (c *client) sharedBuffer() int {
 }
 
 // bufferStays looks at the shared write buffer; check tells whether it is as large again.
-func (c *client) bufferStays() (check func()) {
+func (c *client) watchSharedBuffer() (check func()) {
 	before := c.sharedBuffer()
 	return func() {
 		c.h.t.Helper()
@@ -50,8 +50,8 @@ func (c *client) bufferStays() (check func()) {
 
 // What many clients have sent while their loop was busy is shown before it is given, and
 // each of them gets its own answers, whatever those before it did.
-func TestArrivalsTogether(t *testing.T) {
-	eachLoop(t, func(t *testing.T, h *house) {
+func TestReadBatch(t *testing.T) {
+	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		clients := h.sameLoop(3 * maxReadBatch)
 		release := clients[0].hold()
 		for i, c := range clients {
@@ -68,17 +68,17 @@ func TestArrivalsTogether(t *testing.T) {
 			}
 			c.expect(many + fmt.Sprint(i, " again"))
 		}
-		if got := h.together.Load(); got < 2 || got > maxReadBatch {
+		if got := h.maxBatch.Load(); got < 2 || got > maxReadBatch {
 			t.Errorf("%d clients were shown together, want 2 to %d", got, maxReadBatch)
 		}
 	})
 }
 
 // A client that another one pauses, or closes, after its input was read ahead.
-func TestArrivalsStopped(t *testing.T) {
-	eachLoop(t, func(t *testing.T, h *house) {
+func TestReadBatchWithBlockedConn(t *testing.T) {
+	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		c := h.sameLoop(4)
-		check := c[0].bufferStays()
+		check := c[0].watchSharedBuffer()
 		release := c[0].hold()
 		c[0].send("o%s\nc%s\n", c[1].LocalAddr(), c[2].LocalAddr())
 		c[1].send("eone\n")
@@ -97,10 +97,10 @@ func TestArrivalsStopped(t *testing.T) {
 }
 
 // The memory of a large reply is not kept.
-func TestArrivalsLargeReply(t *testing.T) {
-	eachLoop(t, func(t *testing.T, h *house) {
+func TestReadBatchReleasesLargeBuffer(t *testing.T) {
+	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		c := h.sameLoop(2)
-		check := c[0].bufferStays()
+		check := c[0].watchSharedBuffer()
 		release := c[0].hold()
 		for _, c := range c {
 			c.send("b%d\ne\n", 2*maxRetainedWriteBuf)
@@ -114,8 +114,8 @@ func TestArrivalsLargeReply(t *testing.T) {
 }
 
 // Polls of one turn may find a connection twice, and more of its input the second time.
-func TestArrivalsOfOneConnection(t *testing.T) {
-	eachLoop(t, func(t *testing.T, h *house) {
+func TestReadBatchReadsConnOnce(t *testing.T) {
+	eachEpollDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		e := c.session().c.drv.(*epollConn)
 		held, free := make(chan struct{}), make(chan struct{})

@@ -13,7 +13,7 @@ import (
 )
 
 func TestPipelines(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		for _, depth := range []int{1, 16, 1000, 50000} {
 			c := h.dial()
 			go func() {
@@ -30,8 +30,8 @@ func TestPipelines(t *testing.T) {
 	})
 }
 
-func TestOneByteARead(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+func TestOneBytePerRead(t *testing.T) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		for _, b := range []byte("ehello\nb3\ne\ns\neworld\n") {
 			c.send("%c", b)
@@ -42,14 +42,14 @@ func TestOneByteARead(t *testing.T) {
 
 // A pipeline whose replies exceed SoftOutput is in the connection's own memory
 // when the session stops; nothing more comes from the socket then.
-func TestSessionGoesOnOnceOutputIsSent(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+func TestSessionResumesAfterOutputIsSent(t *testing.T) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		const n, size = 5000, 5000
 		c.send("%s", strings.Repeat(fmt.Sprintf("b%d\n", size), n)+"q\n")
 		c.expectEnd(n*size + len("bye\n"))
-		if limit := SoftOutputLimit + 2*size; h.mostOutput() > limit {
-			t.Errorf("%d bytes of output were gathered, more than %d", h.mostOutput(), limit)
+		if limit := SoftOutputLimit + 2*size; h.maxOutput() > limit {
+			t.Errorf("%d bytes of output were gathered, more than %d", h.maxOutput(), limit)
 		}
 	})
 }
@@ -57,7 +57,7 @@ func TestSessionGoesOnOnceOutputIsSent(t *testing.T) {
 // A client that sends and never reads is not worked for beyond what its sockets
 // and SoftOutput take.
 func TestUnreadRepliesStopTheSession(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.SetReadBuffer(smallWindow)
 		const n, size = 200, 1 << 20
@@ -69,8 +69,8 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 			t.Errorf("%d of %d replies were made for a client that does not read", done, n)
 		}
 		c.expectEnd(n*size + len("bye\n"))
-		if limit := SoftOutputLimit + size; h.mostOutput() > limit {
-			t.Errorf("%d bytes of output were gathered, more than %d", h.mostOutput(), limit)
+		if limit := SoftOutputLimit + size; h.maxOutput() > limit {
+			t.Errorf("%d bytes of output were gathered, more than %d", h.maxOutput(), limit)
 		}
 	})
 }
@@ -78,7 +78,7 @@ func TestUnreadRepliesStopTheSession(t *testing.T) {
 // Each command of a long pipeline pauses; what is not yet worked on stays in
 // the sockets, but for some reads.
 func TestPausingCommandsDoNotReadAhead(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		const n = 10000
 		sent := make(chan struct{})
@@ -104,7 +104,7 @@ func TestPausingCommandsDoNotReadAhead(t *testing.T) {
 }
 
 func TestPausedClientThatHangsUp(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.send("P\n")
 		e := c.session()
@@ -117,7 +117,7 @@ func TestPausedClientThatHangsUp(t *testing.T) {
 
 // The end of the stream is there before the command that pauses is read.
 func TestHangupAlongWithTheCommand(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		e := c.session()
 		release := c.hold()
@@ -128,8 +128,8 @@ func TestHangupAlongWithTheCommand(t *testing.T) {
 	})
 }
 
-func TestPausedClientIsNotEndedUnlessAsked(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+func TestPausedClientStaysOpenWithoutCloseOnHangup(t *testing.T) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.send("p\nelast\n")
 		e := c.session()
@@ -149,7 +149,7 @@ func TestPausedClientIsNotEndedUnlessAsked(t *testing.T) {
 
 func TestHalfClose(t *testing.T) {
 	const size = 12 << 20 // more than sockets take
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.SetReadBuffer(smallWindow)
 		c.send("b%d\n", size)
@@ -167,7 +167,7 @@ func TestHalfClose(t *testing.T) {
 }
 
 func TestKilledClients(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		for i := range 50 {
 			c := h.dial()
 			c.send("%s", []string{"e1\n", "b4000000\n", "p\n", "P\n", "s\n", "ehalf"}[i%6])
@@ -194,7 +194,7 @@ func TestKilledClients(t *testing.T) {
 }
 
 func TestManyConnectionsComeAndGo(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		const rounds, burst = 4, 250
 		for range rounds {
 			var all sync.WaitGroup
@@ -215,7 +215,7 @@ func TestManyConnectionsComeAndGo(t *testing.T) {
 }
 
 func TestRefusedConnection(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		h.mu.Lock()
 		h.refuse = true
 		h.mu.Unlock()
@@ -226,9 +226,9 @@ func TestRefusedConnection(t *testing.T) {
 }
 
 func TestPostsFromManyGoroutines(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		const conns, posters, posts = 4, 8, 2000
-		var sessions []*echo
+		var sessions []*echoSession
 		for range conns {
 			sessions = append(sessions, h.dial().session())
 		}
@@ -257,7 +257,7 @@ func TestPostsFromManyGoroutines(t *testing.T) {
 }
 
 // closedSession returns the session of a connection that has ended.
-func closedSession(h *house) *echo {
+func closedSession(h *harness) *echoSession {
 	c := h.dial()
 	e := c.session()
 	c.send("k\n")
@@ -267,7 +267,7 @@ func closedSession(h *house) *echo {
 }
 
 func TestPostToAClosedConnection(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		e := closedSession(h)
 		for range 1000 {
 			e.c.Post(func() { t.Error("ran after the end") })
@@ -278,7 +278,7 @@ func TestPostToAClosedConnection(t *testing.T) {
 
 // The loop of a connection that has ended still runs what is posted to it, in order: sagas of its client depend on that.
 func TestPostToTheLoopOfAClosedConnection(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		e := closedSession(h)
 		var ran atomic.Int64
 		for round := range int64(20) {
@@ -295,7 +295,7 @@ func TestPostToTheLoopOfAClosedConnection(t *testing.T) {
 }
 
 func TestPostedOutputIsSent(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		e := c.session()
 		for i := range 100 {
@@ -323,7 +323,7 @@ func TestPostedOutputIsSent(t *testing.T) {
 
 // What is posted before a client sends goes out before the answer.
 func TestPostedOutputComesBeforeLaterCommands(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		e := c.session()
 		for range 200 {
@@ -336,8 +336,8 @@ func TestPostedOutputComesBeforeLaterCommands(t *testing.T) {
 	})
 }
 
-func TestUnsentIsTold(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+func TestUnsentIsReported(t *testing.T) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		c.SetReadBuffer(smallWindow)
 		const size = 30 << 20
@@ -350,7 +350,7 @@ func TestUnsentIsTold(t *testing.T) {
 }
 
 func TestCloseWhileClientsSendAndOutputIsPending(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		var all sync.WaitGroup
 		for i := range 20 {
 			c := h.dial()
@@ -380,7 +380,7 @@ func TestCloseWhileClientsSendAndOutputIsPending(t *testing.T) {
 }
 
 func TestCloseSendsWhatWasPosted(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
+	eachDriver(t, func(t *testing.T, h *harness) {
 		c := h.dial()
 		e := c.session()
 		release := c.hold()

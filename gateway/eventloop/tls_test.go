@@ -33,7 +33,7 @@ func tlsServer(t *testing.T, open Opener) TLSServer {
 	return TLSServer{Config: func() *tls.Config { return config }, Open: open, OnError: func(string, error) {}}
 }
 
-func shakeHands(t *testing.T, sock net.Conn) net.Conn {
+func clientHandshake(t *testing.T, sock net.Conn) net.Conn {
 	c := tls.Client(sock, &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}})
 	if err := c.Handshake(); err != nil {
 		t.Fatal(err)
@@ -42,12 +42,12 @@ func shakeHands(t *testing.T, sock net.Conn) net.Conn {
 }
 
 // dribble writes a byte at a time, and calls between after each.
-type dribble struct {
+type byteWriter struct {
 	net.Conn
 	between func()
 }
 
-func (d *dribble) Write(b []byte) (int, error) {
+func (d *byteWriter) Write(b []byte) (int, error) {
 	for i := range b {
 		if _, err := d.Conn.Write(b[i : i+1]); err != nil {
 			return i, err
@@ -59,15 +59,15 @@ func (d *dribble) Write(b []byte) (int, error) {
 
 // A record may arrive in any pieces. One that is cut off, or forged, ends the connection.
 func TestTLSRecordsInPieces(t *testing.T) {
-	each(t, func(t *testing.T, h *house) {
-		if h.secure == "" {
+	eachDriver(t, func(t *testing.T, h *harness) {
+		if h.tlsAddr == "" {
 			return
 		}
-		h.secure = ""
+		h.tlsAddr = ""
 		for _, last := range []string{"\x17\x03\x03\x00\x20half", "\x17\x03\x03\x00\x14forged, twenty bytes"} {
 			c := h.dial()
-			slow := &dribble{c.TCPConn, func() {}}
-			secure := shakeHands(t, slow)
+			slow := &byteWriter{c.TCPConn, func() {}}
+			secure := clientHandshake(t, slow)
 			c.in, c.out, slow.between = bufio.NewReader(secure), secure, func() { c.hold()() }
 			c.send("ewhole\n")
 			c.expect("whole")

@@ -26,7 +26,7 @@ func TestPercentIsSetWhenItDiffersEnough(t *testing.T) {
 	}
 }
 
-func TestCollectsWhatNothingIsAllocatedAfter(t *testing.T) {
+func TestForcesCollectionWhenDue(t *testing.T) {
 	start := time.Unix(1000, 0)
 	first := sample{now: start, cycles: 3, live: 90 * mb, heap: 100 * mb, activity: 7}
 	for _, c := range []struct {
@@ -54,7 +54,7 @@ func TestCollectsWhatNothingIsAllocatedAfter(t *testing.T) {
 }
 
 // A node that is only read from must not be collected again and again.
-func TestWaitsLongerWhereNothingIsGained(t *testing.T) {
+func TestBacksOffWhenLittleIsFreed(t *testing.T) {
 	p := policy{}
 	s := sample{now: time.Unix(1000, 0), heap: 100 * mb, live: 100 * mb}
 	p.step(&s)
@@ -75,7 +75,7 @@ func TestWaitsLongerWhereNothingIsGained(t *testing.T) {
 	}
 }
 
-func TestLooksAgainSoonAfterAJump(t *testing.T) {
+func TestCollectsSoonAfterSpike(t *testing.T) {
 	p := policy{}
 	s := sample{now: time.Unix(1000, 0), heap: 20 * mb, live: 2 * mb}
 	p.step(&s)
@@ -102,7 +102,7 @@ func TestLongestPauseIsTheLastBucketInUse(t *testing.T) {
 
 // What a burst has left is given back once, a second after it, and not again for what
 // cannot be given back.
-func TestRestFollowsABurst(t *testing.T) {
+func TestReleasesMemoryAfterBurst(t *testing.T) {
 	start := time.Unix(1000, 0)
 	var p policy
 	for i, c := range []struct {
@@ -124,7 +124,7 @@ func TestRestFollowsABurst(t *testing.T) {
 	}
 }
 
-func TestCollectionsArePausesSeen(t *testing.T) {
+func TestForcedCollectionRecordsCostAndPause(t *testing.T) {
 	t.Setenv("GOGC", "")
 	c := Start(func() uint64 { return 0 }, false)
 	c.apply(&sample{now: time.Unix(1, 0), live: mb})

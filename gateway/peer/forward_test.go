@@ -22,9 +22,9 @@ func TestForward(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 3, options{portable: portable})
 		n := nodes[0]
-		a := newAsking(t)
+		a := newRecorder(t)
 		const count = 2000
-		n.on(func() {
+		n.onLoop(func() {
 			for i := range count {
 				to := 1 + i%2 // nodes 2 and 3
 				if !n.loop.Forward(topology.MemberNumber(to+1), n.request(5, "INCR", key(to, 1)), n.conn, a, uint64(i)) {
@@ -64,7 +64,7 @@ func TestForward(t *testing.T) {
 func TestOldEpochIsRefused(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 2, options{portable: portable})
-		n, a := nodes[0], newAsking(t)
+		n, a := nodes[0], newRecorder(t)
 		for _, epoch := range []uint64{4, 6} {
 			r := n.request(epoch, "SET", key(1, 1), "x")
 			n.forward(2, a, epoch, r)
@@ -94,16 +94,16 @@ func TestOldEpochIsRefused(t *testing.T) {
 
 // A shard opens between two requests of one turn: the second one does not overtake
 // the first, which was refused.
-func TestNothingOvertakesWhatWasRefused(t *testing.T) {
+func TestRefusedRequestIsNotOvertaken(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
 	// Shard 2 is this node's, but under an epoch that it does not know yet.
 	later := changed(d, func(d *topology.Topology) { d.Assignments[2].Epoch = 9 })
-	r := admitted(t, n, d, 2, 1)
+	r := dialAsMember(t, n, d, 2, 1)
 	counted := func(seq uint64) *wire.Request { return n.request(9, "RPUSH", key(2, 1), fmt.Sprint(seq)) }
 	r.command(1, 0, counted(0))
 	first := r.frame()
-	n.follow(later, 1)
+	n.applyTopology(later, 1)
 	r.command(2, 0, counted(0))
 	r.command(3, 0, n.request(5, "SET", key(0, 1), "x"))
 	r.command(4, 1, counted(1))
@@ -126,11 +126,11 @@ func TestNothingOvertakesWhatWasRefused(t *testing.T) {
 }
 
 // The same while the shard is busy, so that requests wait in its mailbox.
-func TestNothingOvertakesWhatWasPosted(t *testing.T) {
+func TestRefusedRequestIsNotOvertakenInMailbox(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
-	r := admitted(t, n, d, 2, 1)
+	r := dialAsMember(t, n, d, 2, 1)
 	for !h.Mailbox.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
@@ -152,11 +152,11 @@ func TestNothingOvertakesWhatWasPosted(t *testing.T) {
 }
 
 // A fenced node refuses what was posted before it was fenced, too.
-func TestPostedRequestsMeetTheFence(t *testing.T) {
+func TestFencingRefusesQueuedRequests(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
 	h := n.node.Env.Shards[2]
-	r := admitted(t, n, d, 2, 1)
+	r := dialAsMember(t, n, d, 2, 1)
 	for !h.Mailbox.TryLock() {
 		time.Sleep(time.Millisecond)
 	}
@@ -175,19 +175,19 @@ func TestPostedRequestsMeetTheFence(t *testing.T) {
 
 // puppet is a peer of the test's own that is dialled: it has the place of a node in
 // the directory.
-type puppet struct {
-	t       testing.TB
-	l       net.Listener
-	streams chan *raw
+type fakePeer struct {
+	t     testing.TB
+	l     net.Listener
+	conns chan *rawConn
 }
 
-func newPuppet(t testing.TB) *puppet {
+func newFakePeer(t testing.TB) *fakePeer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &puppet{t, l, make(chan *raw, 16)}
+	p := &fakePeer{t, l, make(chan *rawConn, 16)}
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
 		for {
@@ -207,51 +207,51 @@ func newPuppet(t testing.TB) *puppet {
 				c.Close()
 				continue
 			}
-			p.streams <- &raw{t, c}
+			p.conns <- &rawConn{t, c}
 		}
 	})
 	t.Cleanup(func() {
 		l.Close()
 		accepting.Wait()
-		for len(p.streams) > 0 {
-			(<-p.streams).Close()
+		for len(p.conns) > 0 {
+			(<-p.conns).Close()
 		}
 	})
 	return p
 }
 
-func (p *puppet) stream() *raw {
+func (p *fakePeer) accept() *rawConn {
 	p.t.Helper()
 	select {
-	case r := <-p.streams:
+	case r := <-p.conns:
 		p.t.Cleanup(func() { r.Close() })
-		if err := r.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := r.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 			p.t.Fatal(err)
 		}
 		return r
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		p.t.Fatal("no stream")
 		panic("no stream")
 	}
 }
 
 // withPuppet starts a node whose peer, number 2, is a puppet, to which it has a stream.
-func withPuppet(t testing.TB, o options) (*node, *puppet, *raw, *topology.Topology) {
+func withFakePeer(t testing.TB, o options) (*node, *fakePeer, *rawConn, *topology.Topology) {
 	t.Helper()
-	n, p, d := start(t, o), newPuppet(t), plan(2)
+	n, p, d := start(t, o), newFakePeer(t), newTopology(2)
 	d.Members[1].PeerPort = p.l.Addr().(*net.TCPAddr).Port
-	n.follow(d, 1)
-	r := p.stream()
-	n.joined(d)
+	n.applyTopology(d, 1)
+	r := p.accept()
+	n.awaitConnected(d)
 	return n, p, r, d
 }
 
 // Requests are answered in any order, and those that have no answer when the stream
 // breaks have an unknown outcome. What is asked then goes over the next stream.
-func TestStreamBreaks(t *testing.T) {
+func TestConnectionBreaks(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		n, p, r, _ := withPuppet(t, options{portable: portable})
-		a := newAsking(t)
+		n, p, r, _ := withFakePeer(t, options{portable: portable})
+		a := newRecorder(t)
 		const count = 300
 		for i := range count {
 			n.forward(2, a, uint64(i), n.request(5, "GET", key(1, 1)))
@@ -277,7 +277,7 @@ func TestStreamBreaks(t *testing.T) {
 				t.Fatalf("%d: %v", i, o)
 			}
 		}
-		r = p.stream()
+		r = p.accept()
 		await(t, "another stream", func() bool { return n.net.Reachable(2) })
 		await(t, "a request over it", func() bool { return n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) })
 		r.send(encode(kindReply, r.frame().id, []byte("+again\r\n")))
@@ -290,10 +290,10 @@ func TestStreamBreaks(t *testing.T) {
 // The turn of requests ends when one of them is refused, once for all of the turn. A
 // connection that is a loop of its own learns of that late, and goes on in the old one until
 // nothing of it is under way.
-func TestTurns(t *testing.T) {
+func TestGenerations(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		n, _, r, _ := withPuppet(t, options{portable: portable})
-		a := newAsking(t)
+		n, _, r, _ := withFakePeer(t, options{portable: portable})
+		a := newRecorder(t)
 		ask := func(ticket uint64) (id, seq uint64) {
 			t.Helper()
 			if !n.forward(2, a, ticket, n.request(5, "GET", key(1, 1))) {
@@ -309,26 +309,26 @@ func TestTurns(t *testing.T) {
 				t.Fatal(o)
 			}
 		}
-		first, turn1 := ask(1)
-		second, turn2 := ask(2)
-		refuse(first, turn1)
-		third, turn3 := ask(3)
-		refuse(second, turn2)
-		_, turn4 := ask(4)
-		refuse(third, turn3)
-		_, turn5 := ask(5)
+		first, gen1 := ask(1)
+		second, gen2 := ask(2)
+		refuse(first, gen1)
+		third, gen3 := ask(3)
+		refuse(second, gen2)
+		_, gen4 := ask(4)
+		refuse(third, gen3)
+		_, gen5 := ask(5)
 		want := []uint64{0, 0, 1, 1, 2}
 		if portable {
 			want = make([]uint64, 5)
 		}
-		if got := []uint64{turn1, turn2, turn3, turn4, turn5}; !slices.Equal(got, want) {
+		if got := []uint64{gen1, gen2, gen3, gen4, gen5}; !slices.Equal(got, want) {
 			t.Errorf("turns %d, want %d", got, want)
 		}
 	})
 }
 
 // What a peer must not say on a stream that this node has dialled ends the stream.
-func TestBadAnswers(t *testing.T) {
+func TestInvalidResponses(t *testing.T) {
 	ran := wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1, Out: []byte("+OK\r\n"), Ends: []int{5}})
 	for name, in := range map[string][]byte{
 		"a reply to nothing":       encode(kindReply, 1, []byte("+OK\r\n")),
@@ -345,8 +345,8 @@ func TestBadAnswers(t *testing.T) {
 		"an answer of nonexistent": encode(kindSagaResponse, 0, wire.AppendSagaResponse(nil, &engine.SagaResponse{Kind: engine.ResponseKeyOffered, Shard: shards})),
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, p, r, _ := withPuppet(t, options{})
-			a := newAsking(t)
+			n, p, r, _ := withFakePeer(t, options{})
+			a := newRecorder(t)
 			n.forward(2, a, 3, n.request(5, "GET", key(1, 1)))
 			r.frame()
 			before := n.net.Refused()
@@ -354,11 +354,11 @@ func TestBadAnswers(t *testing.T) {
 			if o := a.next(); o.what != "unknown" {
 				t.Errorf("what was asked is %v", o)
 			}
-			r.closed()
+			r.awaitClose()
 			if got := n.net.Refused(); got != before+1 {
 				t.Errorf("%d are counted", got-before)
 			}
-			p.stream() // it is dialled again
+			p.accept() // it is dialled again
 			if got := n.panics.Load(); got != 0 {
 				t.Errorf("%d panics", got)
 			}
@@ -367,23 +367,23 @@ func TestBadAnswers(t *testing.T) {
 }
 
 // An Asker that panics costs its stream, and nothing else.
-func TestAskersMayPanic(t *testing.T) {
-	n, p, r, _ := withPuppet(t, options{})
-	a := newAsking(t)
+func TestHandlerPanicIsContained(t *testing.T) {
+	n, p, r, _ := withFakePeer(t, options{})
+	a := newRecorder(t)
 	n.forward(2, a, 1, n.request(5, "GET", key(1, 1)))
-	n.on(func() { n.loop.Forward(2, n.request(5, "GET", key(1, 1)), n.conn, panicking{a}, 2) })
+	n.onLoop(func() { n.loop.Forward(2, n.request(5, "GET", key(1, 1)), n.conn, panicking{a}, 2) })
 	r.frame()
 	r.send(encode(kindReply, r.frame().id, []byte("+OK\r\n")))
 	if o := a.next(); o.what != "unknown" || o.ticket != 1 {
 		t.Error(o)
 	}
-	p.stream()
+	p.accept()
 	if got := n.panics.Load(); got != 1 {
 		t.Errorf("%d panics are counted", got)
 	}
 }
 
-type panicking struct{ *asking }
+type panicking struct{ *recorder }
 
 func (panicking) Replied(uint64, []byte) { panic("on purpose") }
 
@@ -391,8 +391,8 @@ func (panicking) Replied(uint64, []byte) { panic("on purpose") }
 // given more.
 func TestBackpressure(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		n, _, r, _ := withPuppet(t, options{portable: portable})
-		a := newAsking(t)
+		n, _, r, _ := withFakePeer(t, options{portable: portable})
+		a := newRecorder(t)
 		big := n.request(5, "SET", key(1, 1), strings.Repeat("x", 1<<20))
 		sent := 0
 		await(t, "a stream that is full", func() bool {
@@ -428,7 +428,7 @@ func TestLargeBothWays(t *testing.T) {
 		for i, n := range nodes {
 			to := 2 - i
 			both.Go(func() {
-				a := newAsking(t)
+				a := newRecorder(t)
 				set := n.request(5, "SET", key(to-1, 1), strings.Repeat("x", 2<<20))
 				get := n.request(5, "GET", key(to-1, 1))
 				await(t, "the first value", func() bool { return n.do(topology.MemberNumber(to), "SET", key(to-1, 1), "x").content == "+OK" })

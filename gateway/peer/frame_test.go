@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestFramesComeBack(t *testing.T) {
+func TestFrameRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var stream []byte
 		var want []frame
@@ -69,7 +69,7 @@ func TestMalformedFrames(t *testing.T) {
 	}
 }
 
-func FuzzNext(f *testing.F) {
+func FuzzParseFrame(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(encode(kindRequest, 300, []byte("content")))
 	f.Fuzz(func(t *testing.T, in []byte) {

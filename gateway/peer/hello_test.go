@@ -14,7 +14,7 @@ import (
 	"github.com/troupedb/troupe/actors/topology"
 )
 
-func TestHelloComesBack(t *testing.T) {
+func TestHelloRoundTrip(t *testing.T) {
 	h := &hello{clusterID, "some node", 7, 1 << 60, topology.MaxMembers, minProtocolVersion, 1 << 61}
 	b := h.append(nil, kindHello)
 	f, n, err := parseFrame(b, maxHello)
@@ -56,18 +56,18 @@ func TestHelloIsRefused(t *testing.T) {
 		"much newer":                 {func(h *hello) { h.minVersion = protocolVersion + 1 }, "too far apart"},
 	} {
 		before := n.net.Refused()
-		h := greeting(n, d, 2, 1)
+		h := helloFrom(n, d, 2, 1)
 		c.change(h)
 		r := dial(t, n)
 		if err := sendHello(r.Conn, kindHello, h); err == nil || !strings.Contains(err.Error(), "refused: ") || !strings.Contains(err.Error(), c.why) {
 			t.Errorf("%s: %v, want %q", name, err, c.why)
 		}
-		r.closed()
+		r.awaitClose()
 		if got := n.net.Refused(); got != before+1 {
 			t.Errorf("%s: %d refusals are counted, want 1", name, got-before)
 		}
 	}
-	unaffected(t, nodes)
+	checkHealthy(t, nodes)
 }
 
 // A correct hello opens neither a peer connection nor a replication link without the cluster secret.
@@ -76,7 +76,7 @@ func TestHelloNeedsTheSecret(t *testing.T) {
 	n := nodes[0]
 	for _, k := range []frameKind{kindHello, kindReplicationHello} {
 		r := dialUnauthenticated(t, n)
-		r.send(greeting(n, d, 2, 1).append(nil, k))
+		r.send(helloFrom(n, d, 2, 1).append(nil, k))
 		if response, _ := io.ReadAll(r.Conn); len(response) > 0 {
 			t.Errorf("kind %d is answered with %q", k, response)
 		}
@@ -85,11 +85,11 @@ func TestHelloNeedsTheSecret(t *testing.T) {
 	if err := authenticate(t, dialUnauthenticated(t, n).Conn, nodes[1]); !errors.Is(err, auth.ErrWrongRecipient) {
 		t.Errorf("got %v, want ErrWrongRecipient", err)
 	}
-	unaffected(t, nodes)
+	checkHealthy(t, nodes)
 }
 
 // unaffected checks that the nodes' own streams work and nothing has panicked.
-func unaffected(t *testing.T, nodes []*node) {
+func checkHealthy(t *testing.T, nodes []*node) {
 	t.Helper()
 	for i, n := range nodes {
 		to := topology.MemberNumber((i+1)%len(nodes) + 1)
@@ -103,9 +103,9 @@ func unaffected(t *testing.T, nodes []*node) {
 }
 
 // TestLaterVersionsAreWelcome, if they speak this one too, whatever they say beyond it.
-func TestLaterVersionsAreWelcome(t *testing.T) {
+func TestNewerVersionsAreAccepted(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
-	b := append(greeting(nodes[0], d, 2, 1).append(nil, kindHello), "news"...)
+	b := append(helloFrom(nodes[0], d, 2, 1).append(nil, kindHello), "news"...)
 	b[lengthBytes+1] = protocolVersion + 1
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-lengthBytes))
 	r := dial(t, nodes[0])
@@ -113,11 +113,11 @@ func TestLaterVersionsAreWelcome(t *testing.T) {
 	if f := r.frame(); f.kind != kindWelcome || len(f.content) > 0 {
 		t.Errorf("answer %v %q", f, f.content)
 	}
-	unaffected(t, nodes)
+	checkHealthy(t, nodes)
 }
 
 // A node that is in no cluster has no peers, whatever they say.
-func TestNobodyIsAdmittedByALoneNode(t *testing.T) {
+func TestNonMemberRefusesPeers(t *testing.T) {
 	n := start(t, options{})
 	for _, number := range []topology.MemberNumber{0, 1, 2} {
 		h := &hello{"", "", number, 0, 1, minProtocolVersion, 0}
@@ -130,13 +130,13 @@ func TestNobodyIsAdmittedByALoneNode(t *testing.T) {
 
 // What comes instead of a hello ends the connection at once, or once the patience
 // with it is over.
-func TestStrangers(t *testing.T) {
+func TestInvalidHello(t *testing.T) {
 	t.Parallel()
 	eachDriver(t, func(t *testing.T, portable bool) {
 		t.Parallel()
 		nodes, d := cluster(t, 2, options{portable: portable})
 		n := nodes[0]
-		whole := greeting(n, d, 2, 1).append(nil, kindHello)
+		whole := helloFrom(n, d, 2, 1).append(nil, kindHello)
 		long := binary.LittleEndian.AppendUint32(nil, maxHello+1)
 		for name, in := range map[string][]byte{
 			"nothing":         {},
@@ -156,15 +156,15 @@ func TestStrangers(t *testing.T) {
 				t.Parallel()
 				r := dial(t, n)
 				r.send(in)
-				r.closed()
+				r.awaitClose()
 			})
 		}
-		t.Cleanup(func() { unaffected(t, nodes) })
+		t.Cleanup(func() { checkHealthy(t, nodes) })
 	})
 }
 
 // Greet gives up with whoever does not answer as a node does.
-func TestGreetGivesUp(t *testing.T) {
+func TestSendHelloErrors(t *testing.T) {
 	t.Parallel()
 	h := &hello{clusterID, "id", 1, 2, 3, 4, 5}
 	for name, c := range map[string]struct {
@@ -210,7 +210,7 @@ func TestGreetGivesUp(t *testing.T) {
 }
 
 // Refusals are counted all, and logged once a second at most.
-func TestRefusalsAreLoggedSeldom(t *testing.T) {
+func TestRefusalLogIsRateLimited(t *testing.T) {
 	nodes, _ := cluster(t, 2, options{})
 	n := nodes[0]
 	before, began := n.net.Refused(), time.Now()
@@ -218,7 +218,7 @@ func TestRefusalsAreLoggedSeldom(t *testing.T) {
 	for range strangers {
 		r := dial(t, n)
 		r.send([]byte("what is this?\r\n"))
-		r.closed()
+		r.awaitClose()
 		r.Close()
 	}
 	if got := n.net.Refused() - before; got != strangers {
@@ -234,16 +234,16 @@ func TestRefusalsAreLoggedSeldom(t *testing.T) {
 	if limit := int(took/time.Second) + 2; lines == 0 || lines > limit {
 		t.Errorf("%d lines are logged in %v", lines, took)
 	}
-	unaffected(t, nodes)
+	checkHealthy(t, nodes)
 }
 
 // A system goes on to send what a process has written that is dead by now. That does not count once the node has another process.
-func TestFormerProcessIsNotObeyed(t *testing.T) {
-	n, _, _, d := withPuppet(t, options{})
-	r := admitted(t, n, d, 2, 1)
-	n.follow(changed(d, func(d *topology.Topology) { d.Members[1].Incarnation++ }), 1)
+func TestPreviousIncarnationIsIgnored(t *testing.T) {
+	n, _, _, d := withFakePeer(t, options{})
+	r := dialAsMember(t, n, d, 2, 1)
+	n.applyTopology(changed(d, func(d *topology.Topology) { d.Members[1].Incarnation++ }), 1)
 	r.command(1, 0, n.request(5, "SET", key(0, 1), "old"))
-	r.closed()
+	r.awaitClose()
 	if got := n.local(key(0, 1)); got != "$-1" {
 		t.Errorf("the key is there: %s", got)
 	}

@@ -14,12 +14,12 @@ import (
 )
 
 // hostile sends a stream's bytes to a node and waits until it has ended.
-func hostile(t *testing.T, n *node, d *topology.Topology, in []byte) {
+func sendHostile(t *testing.T, n *node, d *topology.Topology, in []byte) {
 	t.Helper()
-	r := admitted(t, n, d, 2, 1)
+	r := dialAsMember(t, n, d, 2, 1)
 	_, _ = r.Write(in) // the node may have had enough
 	_ = r.Conn.(*net.TCPConn).CloseWrite()
-	r.closed()
+	r.awaitClose()
 	r.Close()
 }
 
@@ -46,9 +46,9 @@ func TestHostileFrames(t *testing.T) {
 	}
 	whole := slices.Concat(frames...)
 	for i := range whole {
-		hostile(t, n, d, whole[:i])
+		sendHostile(t, n, d, whole[:i])
 	}
-	hostile(t, n, d, append(slices.Clone(whole), whole...))
+	sendHostile(t, n, d, append(slices.Clone(whole), whole...))
 	for i, f := range frames {
 		for at := range f {
 			for _, by := range []byte{1, 0x80, 0xff} {
@@ -57,13 +57,13 @@ func TestHostileFrames(t *testing.T) {
 				if at == 3 {
 					continue // announces up to a gigabyte, see TestAnnouncements
 				}
-				hostile(t, n, d, changed)
+				sendHostile(t, n, d, changed)
 			}
 		}
 		_ = i
 	}
 	n.awaitShards()
-	unaffected(t, nodes)
+	checkHealthy(t, nodes)
 }
 
 // awaitShards waits until the shards are through with what they were told.
@@ -76,7 +76,7 @@ func (n *node) awaitShards() {
 }
 
 // What is well-formed and not for this shard, or no step at all, is refused.
-func TestMisplacedOrders(t *testing.T) {
+func TestMisroutedSagaRequests(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	n := nodes[0]
 	get := n.node.Table.Lookup([]byte("get"))
@@ -114,7 +114,7 @@ func TestMisplacedOrders(t *testing.T) {
 		"a welcome":                 {appendWelcome(nil, nil), false},
 	} {
 		before := n.net.Refused()
-		hostile(t, n, d, append(c.in, encode(kindRequest, 1, append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", key(0, 3)))...))...))
+		sendHostile(t, n, d, append(c.in, encode(kindRequest, 1, append([]byte{0}, wire.AppendRequest(nil, n.request(5, "PERSIST", key(0, 3)))...))...))
 		want := before
 		if !c.good {
 			want++
@@ -132,21 +132,21 @@ func TestMisplacedOrders(t *testing.T) {
 			}
 		}
 	}
-	unaffected(t, nodes)
+	checkHealthy(t, nodes)
 }
 
 // Memory follows what arrives, not what is announced.
-func TestAnnouncements(t *testing.T) {
+func TestAnnouncedSizeIsNotAllocated(t *testing.T) {
 	nodes, d := cluster(t, 2, options{})
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range 100 {
-		r := admitted(t, nodes[0], d, 2, 1)
+		r := dialAsMember(t, nodes[0], d, 2, 1)
 		f := encode(kindRequest, 1, make([]byte, 1000))
 		f[3] = 0x3f // almost a gigabyte
 		r.send(f)
 	}
-	unaffected(t, nodes)
+	checkHealthy(t, nodes)
 	runtime.ReadMemStats(&after)
 	if took := int64(after.HeapAlloc) - int64(before.HeapAlloc); took > 64<<20 {
 		t.Errorf("a hundred announcements take %d MB", took>>20)
@@ -159,7 +159,7 @@ func TestHalfClosedPeer(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, d := cluster(t, 2, options{portable: portable})
 		n := nodes[0]
-		r := admitted(t, n, d, 2, 1)
+		r := dialAsMember(t, n, d, 2, 1)
 		const count = 100
 		var all []byte
 		for i := range count {
@@ -174,12 +174,12 @@ func TestHalfClosedPeer(t *testing.T) {
 				t.Fatalf("answer %d: %d %q", i, f.id, f.content)
 			}
 		}
-		r.closed()
+		r.awaitClose()
 	})
 }
 
 // The list of words of a large command is not kept, nor what the words of any name.
-func TestWordsAreNotKept(t *testing.T) {
+func TestArgsAreNotRetained(t *testing.T) {
 	s := &inboundConn{}
 	s.request.Args = make([][]byte, maxRetainedArgs+1)
 	s.finishInput()

@@ -7,7 +7,7 @@ import (
 )
 
 // A value that is a small part of a frame must not keep the whole frame in memory.
-func TestOnlyWordsThatFillTheFrameAreOffered(t *testing.T) {
+func TestOnlyArgsThatFillTheFrameAreOffered(t *testing.T) {
 	l := largeFrame{extent: data.NewExtent(10 * data.MinExtentSize)}
 	defer l.release()
 	room := l.extent.Bytes()

@@ -10,7 +10,7 @@ import (
 
 // What a stream that has broken delivers late is dropped; each loop, and each process,
 // counts by itself.
-func TestMessagesThatComeTooLate(t *testing.T) {
+func TestLateMessagesAreDropped(t *testing.T) {
 	const topic Topic = 'T'
 	var got []string
 	n := &Network{listeners: map[Topic]Listener{}, messages: messageState{received: map[topology.MemberNumber]*lanes{}}}

@@ -29,7 +29,7 @@ func replace(t *testing.T, nodes []*node, d *topology.Topology, number topology.
 	})
 	nodes[number-1] = n
 	for i, n := range nodes {
-		n.follow(next, topology.MemberNumber(i+1))
+		n.applyTopology(next, topology.MemberNumber(i+1))
 	}
 	return next
 }
@@ -40,7 +40,7 @@ func TestPeerRestarts(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		o := options{portable: portable}
 		nodes, d := cluster(t, 3, o)
-		n, a := nodes[0], newAsking(t)
+		n, a := nodes[0], newRecorder(t)
 		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
 			t.Fatal(o)
 		}
@@ -67,7 +67,7 @@ func TestPeerRestarts(t *testing.T) {
 		}
 		d = replace(t, nodes, d, 2, o)
 		for _, n := range nodes {
-			n.joined(d)
+			n.awaitConnected(d)
 		}
 		if o := n.do(2, "GET", key(1, 1)); o.content != "$-1" {
 			t.Error("of the new process: ", o)
@@ -85,16 +85,16 @@ func TestUpdate(t *testing.T) {
 		n := nodes[0]
 		for range 20 {
 			d = changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Down })
-			n.follow(d, 1)
+			n.applyTopology(d, 1)
 			up := changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Up })
-			n.follow(up, 1) // perhaps before the old stream has ended
+			n.applyTopology(up, 1) // perhaps before the old stream has ended
 			d = changed(up, func(d *topology.Topology) { d.Members[1].State = topology.Down })
-			n.follow(d, 1)
+			n.applyTopology(d, 1)
 			await(t, "no stream", func() bool { return !n.net.Reachable(2) })
 		}
 		d = changed(d, func(d *topology.Topology) { d.Members[1].State = topology.Up })
-		n.follow(d, 1)
-		n.joined(d)
+		n.applyTopology(d, 1)
+		n.awaitConnected(d)
 		if o := n.do(2, "SET", key(1, 1), "x"); o.content != "+OK" {
 			t.Error(o)
 		}
@@ -104,7 +104,7 @@ func TestUpdate(t *testing.T) {
 				d.Assignments[i].Primary = 1
 			}
 		})
-		n.follow(d, 1)
+		n.applyTopology(d, 1)
 		await(t, "no stream", func() bool { return !n.net.Reachable(2) })
 		if links := n.net.Links(); len(links) != 0 {
 			t.Errorf("links %v", links)
@@ -114,15 +114,15 @@ func TestUpdate(t *testing.T) {
 
 // A suspected peer's streams end, and are dialled again.
 func TestSuspect(t *testing.T) {
-	n, p, r, _ := withPuppet(t, options{})
-	a := newAsking(t)
+	n, p, r, _ := withFakePeer(t, options{})
+	a := newRecorder(t)
 	n.forward(2, a, 1, n.request(5, "GET", key(1, 1)))
 	n.net.Suspect(2, true)
 	if o := a.next(); o.what != "unknown" || !n.net.Suspected(2) {
 		t.Error(o)
 	}
-	r.closed()
-	p.stream()
+	r.awaitClose()
+	p.accept()
 	n.net.Suspect(2, false)
 	if n.net.Suspected(2) {
 		t.Error("still suspected")
@@ -130,12 +130,12 @@ func TestSuspect(t *testing.T) {
 }
 
 // A peer that hangs up as soon as it has welcomed is not dialled without a rest.
-func TestDiallingRests(t *testing.T) {
-	n, p, r, _ := withPuppet(t, options{})
+func TestRedialBacksOff(t *testing.T) {
+	n, p, r, _ := withFakePeer(t, options{})
 	r.Close()
 	began, times := time.Now(), 0
 	for time.Since(began) < 300*time.Millisecond {
-		p.stream().Close()
+		p.accept().Close()
 		times++
 	}
 	// 40, 80, 160, ... milliseconds
@@ -145,7 +145,7 @@ func TestDiallingRests(t *testing.T) {
 	_ = n
 }
 
-func TestMail(t *testing.T) {
+func TestSend(t *testing.T) {
 	const topic Topic = 'M'
 	eachDriver(t, func(t *testing.T, portable bool) {
 		var mu sync.Mutex
@@ -192,7 +192,7 @@ func TestMail(t *testing.T) {
 	})
 }
 
-func TestAsk(t *testing.T) {
+func TestQuery(t *testing.T) {
 	const topic Topic = 'A'
 	eachDriver(t, func(t *testing.T, portable bool) {
 		response := func(_ topology.MemberNumber, content []byte, response func([]byte)) error {
@@ -220,7 +220,7 @@ func TestAsk(t *testing.T) {
 				if rest != "you said "+text+" true" {
 					t.Error(got)
 				}
-			case <-time.After(patience):
+			case <-time.After(waitTimeout):
 				t.Fatal("no answer")
 			}
 		}
@@ -236,8 +236,8 @@ func TestAsk(t *testing.T) {
 
 // A question ends once whatever happens to its stream, and only the peer that was
 // asked can answer it.
-func TestQuestionsEndOnce(t *testing.T) {
-	n, p, r, _ := withPuppet(t, options{})
+func TestQueriesCompleteOnce(t *testing.T) {
+	n, p, r, _ := withFakePeer(t, options{})
 	var ended atomic.Int64
 	asked := make(chan bool, 1)
 	n.net.Query(2, 'A', []byte("question"), func(_ []byte, ok bool) { asked <- ok })
@@ -255,7 +255,7 @@ func TestQuestionsEndOnce(t *testing.T) {
 	if ok := <-asked; ok {
 		t.Error("answered by nobody")
 	}
-	r = p.stream()
+	r = p.accept()
 	var asking sync.WaitGroup
 	var began atomic.Int64
 	for range 4 {
@@ -268,7 +268,7 @@ func TestQuestionsEndOnce(t *testing.T) {
 	}
 	for range 3 { // while they ask
 		r.Close()
-		r = p.stream()
+		r = p.accept()
 	}
 	asking.Wait()
 	r.Close()
@@ -280,14 +280,14 @@ func TestQuestionsEndOnce(t *testing.T) {
 }
 
 // What was left for a stream that ended before it took it is not forgotten.
-func TestMailOfStreamThatEnds(t *testing.T) {
+func TestPostedFramesFailOnClose(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
-		n, _, _, _ := withPuppet(t, options{portable: portable})
+		n, _, _, _ := withFakePeer(t, options{portable: portable})
 		s := (*n.net.conns[2].Load())[0]
 		held, end := make(chan struct{}), make(chan struct{})
 		s.conn.PostLoop(func() { close(held); <-end; s.conn.Close() })
 		<-held
-		a, asked := newAsking(t), make(chan bool, 2)
+		a, asked := newRecorder(t), make(chan bool, 2)
 		if portable && !n.forward(2, a, 7, n.request(5, "GET", key(1, 1))) { // else the request's loop is the stream's
 			t.Error("not taken")
 		}
@@ -308,8 +308,8 @@ func TestMailOfStreamThatEnds(t *testing.T) {
 }
 
 // A question whose stream breaks just then is over once.
-func TestQuestionOverBreakingStream(t *testing.T) {
-	n, _, _, _ := withPuppet(t, options{})
+func TestQueryOverBreakingConnection(t *testing.T) {
+	n, _, _, _ := withFakePeer(t, options{})
 	s := (*n.net.conns[2].Load())[0]
 	var ended atomic.Int64
 	s.mu.Lock()
@@ -332,7 +332,7 @@ func TestQuestionOverBreakingStream(t *testing.T) {
 }
 
 // A stream that comes when its peer has just been dropped is not kept.
-func TestStreamThatComesTooLate(t *testing.T) {
+func TestConnectionToDroppedPeer(t *testing.T) {
 	n := start(t, options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -342,13 +342,13 @@ func TestStreamThatComesTooLate(t *testing.T) {
 }
 
 // Nothing is left of nodes that have stopped, whatever state their streams are in.
-func TestStopLeavesNothing(t *testing.T) {
+func TestStopLeaksNothing(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		for range 2 { // what is made once is there after the first time
 			goroutines, files := runtime.NumGoroutine(), openFiles(t)
 			t.Run("nodes", func(t *testing.T) {
-				n, _, r, d := withPuppet(t, options{portable: portable, loops: 2})
-				a := newAsking(t)
+				n, _, r, d := withFakePeer(t, options{portable: portable, loops: 2})
+				a := newRecorder(t)
 				n.forward(2, a, 1, n.request(5, "GET", key(1, 1)))
 				n.net.Query(2, 'A', nil, func([]byte, bool) {})
 				stranger := dial(t, n)
@@ -359,7 +359,7 @@ func TestStopLeavesNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer l.Close()
-				n.follow(changed(d, func(d *topology.Topology) {
+				n.applyTopology(changed(d, func(d *topology.Topology) {
 					for i, port := range []int{l.Addr().(*net.TCPAddr).Port, 1} {
 						m := d.Members[1]
 						m.Number, m.ID, m.PeerPort = topology.MemberNumber(3+i), fmt.Sprint(i), port
@@ -381,7 +381,7 @@ func TestStopLeavesNothing(t *testing.T) {
 			if t.Failed() {
 				return
 			}
-			settled(t, goroutines, files)
+			awaitNoLeaks(t, goroutines, files)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // cut makes the system drop all packets for this end of a stream, until mend is called.
-func (r *raw) cut() (mend func()) {
+func (r *rawConn) partition() (heal func()) {
 	r.t.Helper()
 	sock, err := r.Conn.(*net.TCPConn).SyscallConn()
 	if err != nil {
@@ -28,16 +28,16 @@ func (r *raw) cut() (mend func()) {
 }
 
 // A write that was given up as its peer was cut off does not arrive when the way is back. It would undo what was written since.
-func TestGivenUpWriteDoesNotComeLater(t *testing.T) {
-	n, _, r, _ := withPuppet(t, options{})
-	a, mend := newAsking(t), r.cut()
+func TestAbandonedWriteIsNotDelivered(t *testing.T) {
+	n, _, r, _ := withFakePeer(t, options{})
+	a, heal := newRecorder(t), r.partition()
 	n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "old"))
-	n.on(func() {}) // the turn is over that has sent it
+	n.onLoop(func() {}) // the turn is over that has sent it
 	n.net.Suspect(2, true)
 	if o := a.next(); o.what != "unknown" {
 		t.Fatal(o)
 	}
-	mend()
+	heal()
 	// a machine that has forgotten the stream says so only when it gets something
 	_ = r.Conn.(*net.TCPConn).SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second})
 	if f, err := readFrame(r); err == nil {
@@ -46,24 +46,24 @@ func TestGivenUpWriteDoesNotComeLater(t *testing.T) {
 }
 
 // Gossip suspects nobody whom others reach. If only the way from here to a peer is cut, requests end all the same, and it is dialled again.
-func TestCutOfOneWay(t *testing.T) {
+func TestPartitionBetweenTwoNodes(t *testing.T) {
 	for name, arrives := range map[string]bool{"before the request": false, "before the reply": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n, p, r, _ := withPuppet(t, options{})
-			a := newAsking(t)
+			n, p, r, _ := withFakePeer(t, options{})
+			a := newRecorder(t)
 			if !arrives {
-				r.cut()
+				r.partition()
 			}
 			n.forward(2, a, 1, n.request(5, "SET", key(1, 1), "x"))
 			if arrives {
 				r.frame()
-				r.cut()
+				r.partition()
 			}
 			if o := a.next(); o.what != "unknown" {
 				t.Error(o)
 			}
-			p.stream()
+			p.accept()
 		})
 	}
 }

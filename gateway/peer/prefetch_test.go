@@ -10,7 +10,7 @@ import (
 
 // TestPrefetchEndsWithItsTurn: requests that were parsed together, and could not run as their
 // node had too much to send, are read again when they can.
-func TestPrefetchEndsWithItsTurn(t *testing.T) {
+func TestPrefetchedRequestsAreReparsed(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		nodes, _ := cluster(t, 2, options{portable: portable})
 		n, to := nodes[0], topology.MemberNumber(2)
@@ -18,9 +18,9 @@ func TestPrefetchEndsWithItsTurn(t *testing.T) {
 		if o := n.do(to, "SET", key(1, 1), value); o.content != "+OK" {
 			t.Fatal(o)
 		}
-		get, a := n.request(5, "GET", key(1, 1)), newAsking(t)
+		get, a := n.request(5, "GET", key(1, 1)), newRecorder(t)
 		const count = 100
-		n.on(func() {
+		n.onLoop(func() {
 			for i := range count {
 				if !n.loop.Forward(to, get, n.conn, a, uint64(i)) {
 					t.Error("refused")

@@ -8,12 +8,12 @@ import (
 
 // TestAskedIsAMap holds the ring against a map and a list, whatever the order in
 // which answers come.
-func TestAskedIsAMap(t *testing.T) {
+func TestRequestRingMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var a requestRing
 		open := map[uint64]uint64{} // tickets by identity
 		var order []uint64          // identities, the oldest first
-		handler := &asking{}
+		handler := &recorder{}
 		for range rapid.IntRange(1, 400).Draw(t, "steps") {
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
 			case 0, 1, 2:
@@ -29,16 +29,16 @@ func TestAskedIsAMap(t *testing.T) {
 					id := order[0]
 					order = order[1:]
 					if _, known := open[id]; known {
-						take(t, &a, open, id)
+						checkRemove(t, &a, open, id)
 						break
 					}
 				}
 			case 4: // out of order
 				if len(order) > 0 {
-					take(t, &a, open, rapid.SampledFrom(order).Draw(t, "id"))
+					checkRemove(t, &a, open, rapid.SampledFrom(order).Draw(t, "id"))
 				}
 			case 5: // nobody's
-				take(t, &a, open, rapid.Uint64().Draw(t, "unknown"))
+				checkRemove(t, &a, open, rapid.Uint64().Draw(t, "unknown"))
 			}
 			if a.len() < len(open) || len(a.ring) < a.len() || len(a.ring) > max(initialRingSize, 2*a.len()+initialRingSize) && len(open) > initialRingSize {
 				t.Fatalf("%d open, %d in a ring of %d", len(open), a.len(), len(a.ring))
@@ -64,7 +64,7 @@ func TestAskedIsAMap(t *testing.T) {
 	})
 }
 
-func take(t *rapid.T, a *requestRing, open map[uint64]uint64, id uint64) {
+func checkRemove(t *rapid.T, a *requestRing, open map[uint64]uint64, id uint64) {
 	ticket, want := open[id]
 	q, ok := a.remove(id)
 	if ok != want || ok && q.ticket != ticket {
@@ -73,9 +73,9 @@ func take(t *rapid.T, a *requestRing, open map[uint64]uint64, id uint64) {
 	delete(open, id)
 }
 
-func TestAskedAllocatesNothing(t *testing.T) {
+func TestRequestRingDoesNotAllocate(t *testing.T) {
 	var a requestRing
-	handler := &asking{}
+	handler := &recorder{}
 	for range initialRingSize {
 		a.add(handler, 1)
 	}

@@ -28,7 +28,7 @@ import (
 
 const (
 	// patience is how long a test waits for what must come.
-	patience = 30 * time.Second
+	waitTimeout = 30 * time.Second
 	// shards is how many the test's clusters have.
 	shards    = 8
 	clusterID = "00112233445566778899aabbccddeeff00112233"
@@ -45,7 +45,7 @@ func eachDriver(t *testing.T, f func(t *testing.T, portable bool)) {
 
 func await(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("not in time: ", what)
 		}
@@ -53,7 +53,7 @@ func await(t testing.TB, what string, ok func() bool) {
 }
 
 // plan returns a directory of n members that own the shards in turn.
-func plan(n int) *topology.Topology {
+func newTopology(n int) *topology.Topology {
 	d := &topology.Topology{
 		Slots: slots, Epoch: 2, ClusterID: clusterID, ClusterName: "test", Assignments: make([]topology.Assignment, shards),
 	}
@@ -86,7 +86,7 @@ type node struct {
 	node     *coordinator.Node
 	driver   eventloop.Driver
 	addr     *net.TCPAddr // of streams
-	log      *logged
+	log      *logBuffer
 	conn     *eventloop.Conn // on the loop that forwards
 	loop     *Loop
 	panics   atomic.Int64
@@ -100,19 +100,19 @@ type noEffects struct{}
 func (noEffects) Notify(int, engine.Class, string, []byte) {}
 
 // logged counts what is logged as a warning.
-type logged struct {
+type logBuffer struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (l *logged) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, string(b))
 	return len(b), nil
 }
 
-func (l *logged) all() []string {
+func (l *logBuffer) all() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]string(nil), l.lines...)
@@ -143,7 +143,7 @@ type options struct {
 
 func start(t testing.TB, o options) *node {
 	t.Helper()
-	n := &node{t: t, log: &logged{}, portable: o.portable}
+	n := &node{t: t, log: &logBuffer{}, portable: o.portable}
 	logger := slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	var err error
 	n.node, err = coordinator.Start(coordinator.Options{
@@ -184,7 +184,7 @@ func start(t testing.TB, o options) *node {
 		n.node.Stop()
 	})
 	t.Cleanup(n.stop)
-	n.join()
+	n.openClient()
 	return n
 }
 
@@ -199,13 +199,13 @@ func (n *node) listen() {
 }
 
 // silent is a client that says nothing: the connection that requests are made for.
-type silent struct{}
+type dummySession struct{}
 
-func (silent) Data(in []byte) int { return len(in) }
-func (silent) Closed()            {}
+func (dummySession) Data(in []byte) int { return len(in) }
+func (dummySession) Closed()            {}
 
 // join opens the client's connection.
-func (n *node) join() {
+func (n *node) openClient() {
 	n.t.Helper()
 	near, _ := tcpPair(n.t)
 	var worker any
@@ -216,7 +216,7 @@ func (n *node) join() {
 	if err := n.driver.Adopt(near, worker, func(c *eventloop.Conn, w any) eventloop.Session {
 		n.conn, n.loop = c, w.(*nodeLoop).loop
 		close(opened)
-		return silent{}
+		return dummySession{}
 	}); err != nil {
 		n.t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func (n *node) join() {
 }
 
 // follow makes the node follow d as the member self, and waits for its shards.
-func (n *node) follow(d *topology.Topology, self topology.MemberNumber) {
+func (n *node) applyTopology(d *topology.Topology, self topology.MemberNumber) {
 	n.t.Helper()
 	mine := *d
 	mine.Self = self
@@ -233,13 +233,13 @@ func (n *node) follow(d *topology.Topology, self topology.MemberNumber) {
 		done := make(chan struct{})
 		h.Send(shard.Func(func(*engine.Engine) { close(done) }))
 		<-done
-		await(n.t, "a shard at rest", func() bool { return atRest(h) }) // a busy one answers later than another does
+		await(n.t, "a shard at rest", func() bool { return isIdle(h) }) // a busy one answers later than another does
 	}
 	n.net.Update(&mine)
 }
 
 // atRest tells whether a shard would carry a request out at once.
-func atRest(h *shard.Handle) bool {
+func isIdle(h *shard.Handle) bool {
 	if h.Mailbox.UserMessageCount() > 0 || !h.Mailbox.TryLock() {
 		return false
 	}
@@ -248,7 +248,7 @@ func atRest(h *shard.Handle) bool {
 }
 
 // on runs f on the client's loop.
-func (n *node) on(f func()) {
+func (n *node) onLoop(f func()) {
 	done := make(chan struct{})
 	n.conn.PostLoop(func() { defer close(done); f() })
 	<-done
@@ -257,7 +257,7 @@ func (n *node) on(f func()) {
 // cluster starts nodes that know each other, and waits for their streams.
 func cluster(t testing.TB, count int, o options) ([]*node, *topology.Topology) {
 	t.Helper()
-	d := plan(count)
+	d := newTopology(count)
 	var nodes []*node
 	for i := range count {
 		n := start(t, o)
@@ -265,15 +265,15 @@ func cluster(t testing.TB, count int, o options) ([]*node, *topology.Topology) {
 		d.Members[i].PeerPort = n.addr.Port
 	}
 	for i, n := range nodes {
-		n.follow(d, topology.MemberNumber(i+1))
+		n.applyTopology(d, topology.MemberNumber(i+1))
 	}
 	for _, n := range nodes {
-		n.joined(d)
+		n.awaitConnected(d)
 	}
 	return nodes, d
 }
 
-func (n *node) joined(d *topology.Topology) {
+func (n *node) awaitConnected(d *topology.Topology) {
 	n.t.Helper()
 	self, loops := n.node.Env.Topology.Load().Self, max(len(n.driver.Workers()), 1)
 	for _, m := range d.Members {
@@ -320,48 +320,48 @@ type outcome struct {
 }
 
 // asking is an Asker that keeps what it is told.
-type asking struct {
+type recorder struct {
 	t        testing.TB
 	outcomes chan outcome
 }
 
-func newAsking(t testing.TB) *asking { return &asking{t, make(chan outcome, 1<<17)} }
+func newRecorder(t testing.TB) *recorder { return &recorder{t, make(chan outcome, 1<<17)} }
 
-func (a *asking) Replied(ticket uint64, out []byte) {
+func (a *recorder) Replied(ticket uint64, out []byte) {
 	a.outcomes <- outcome{ticket, "replied", strings.TrimSpace(string(out))}
 }
 
-func (a *asking) Refused(ticket uint64, request []byte) {
+func (a *recorder) Refused(ticket uint64, request []byte) {
 	a.outcomes <- outcome{ticket, "refused", string(request)}
 }
 
-func (a *asking) Deferred(ticket uint64, request []byte) {
+func (a *recorder) Deferred(ticket uint64, request []byte) {
 	a.outcomes <- outcome{ticket, "deferred", string(request)}
 }
 
-func (a *asking) Unknown(ticket uint64, _ []byte) { a.outcomes <- outcome{ticket, "unknown", ""} }
+func (a *recorder) Unknown(ticket uint64, _ []byte) { a.outcomes <- outcome{ticket, "unknown", ""} }
 
-func (a *asking) next() outcome {
+func (a *recorder) next() outcome {
 	a.t.Helper()
 	select {
 	case o := <-a.outcomes:
 		return o
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		a.t.Fatal("no outcome")
 		panic("no outcome")
 	}
 }
 
 // forward sends a request from the client's loop; false: it was not sent.
-func (n *node) forward(to topology.MemberNumber, a *asking, ticket uint64, r *wire.Request) (sent bool) {
-	n.on(func() { sent = n.loop.Forward(to, r, n.conn, a, ticket) })
+func (n *node) forward(to topology.MemberNumber, a *recorder, ticket uint64, r *wire.Request) (sent bool) {
+	n.onLoop(func() { sent = n.loop.Forward(to, r, n.conn, a, ticket) })
 	return sent
 }
 
 // do forwards one command and returns what comes of it.
 func (n *node) do(to topology.MemberNumber, args ...string) outcome {
 	n.t.Helper()
-	a := newAsking(n.t)
+	a := newRecorder(n.t)
 	if !n.forward(to, a, 1, n.request(5, args...)) {
 		return outcome{what: "not sent"}
 	}
@@ -384,13 +384,13 @@ func (n *node) local(key string) string {
 }
 
 // raw is a peer of the test's own: one end of a stream.
-type raw struct {
+type rawConn struct {
 	t testing.TB
 	net.Conn
 }
 
 // dial connects to a node's stream port, and authenticates.
-func dial(t testing.TB, n *node) *raw {
+func dial(t testing.TB, n *node) *rawConn {
 	t.Helper()
 	r := dialUnauthenticated(t, n)
 	if err := authenticate(t, r.Conn, n); err != nil {
@@ -403,39 +403,39 @@ func authenticate(t testing.TB, c net.Conn, n *node) error {
 	return auth.Secret{}.Connect(t.Context(), c, auth.Peer, recipientName(n.node.Env.Topology.Load().LocalMember()))
 }
 
-func dialUnauthenticated(t testing.TB, n *node) *raw {
+func dialUnauthenticated(t testing.TB, n *node) *rawConn {
 	t.Helper()
 	c, err := net.Dial("tcp", n.addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	return &raw{t, c}
+	return &rawConn{t, c}
 }
 
 // greeting is the hello of a member of d to another.
-func greeting(n *node, d *topology.Topology, from, to topology.MemberNumber) *hello {
+func helloFrom(n *node, d *topology.Topology, from, to topology.MemberNumber) *hello {
 	m := d.Member(from)
 	return &hello{d.ClusterID, m.ID, from, m.Incarnation, to, minProtocolVersion, d.Member(to).Incarnation}
 }
 
 // admitted connects to a node as a member.
-func admitted(t testing.TB, n *node, d *topology.Topology, from, to topology.MemberNumber) *raw {
+func dialAsMember(t testing.TB, n *node, d *topology.Topology, from, to topology.MemberNumber) *rawConn {
 	t.Helper()
 	r := dial(t, n)
-	if err := sendHello(r.Conn, kindHello, greeting(n, d, from, to)); err != nil {
+	if err := sendHello(r.Conn, kindHello, helloFrom(n, d, from, to)); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := r.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return r
 }
 
-func (r *raw) send(b []byte) {
+func (r *rawConn) send(b []byte) {
 	r.t.Helper()
 	if _, err := r.Write(b); err != nil {
 		r.t.Fatal(err)
@@ -450,13 +450,13 @@ func encode(k frameKind, id uint64, content []byte) []byte {
 }
 
 // command sends a request of a turn.
-func (r *raw) command(id, generation uint64, q *wire.Request) {
+func (r *rawConn) command(id, generation uint64, q *wire.Request) {
 	r.t.Helper()
 	r.send(encode(kindRequest, id, wire.AppendRequest(binary.AppendUvarint(nil, generation), q)))
 }
 
 // frame reads a frame.
-func (r *raw) frame() frame {
+func (r *rawConn) frame() frame {
 	r.t.Helper()
 	f, err := readFrame(r.Conn)
 	if err != nil {
@@ -482,7 +482,7 @@ func readFrame(c io.Reader) (frame, error) {
 }
 
 // closed waits for the node to close the connection.
-func (r *raw) closed() {
+func (r *rawConn) awaitClose() {
 	r.t.Helper()
 	if _, err := io.Copy(io.Discard, r.Conn); err != nil && strings.Contains(err.Error(), "timeout") {
 		r.t.Fatal("the node does not close the stream")
@@ -490,7 +490,7 @@ func (r *raw) closed() {
 }
 
 // settled waits until no more goroutines and files are there than before.
-func settled(t testing.TB, goroutines, files int) {
+func awaitNoLeaks(t testing.TB, goroutines, files int) {
 	t.Helper()
 	await(t, fmt.Sprintf("%d goroutines and %d files, as before", goroutines, files), func() bool {
 		return runtime.NumGoroutine() <= goroutines && openFiles(t) <= files

@@ -15,7 +15,7 @@ import (
 )
 
 // certified returns what a node of an authority presents and demands.
-func certified(t *testing.T, authority transport.KeyPair) *transport.TLS {
+func newNodeTLS(t *testing.T, authority transport.KeyPair) *transport.TLS {
 	t.Helper()
 	pair, err := transport.NewCertificate(authority, "127.0.0.1")
 	if err != nil {
@@ -57,7 +57,7 @@ func TestTLS(t *testing.T) {
 	eachDriver(t, func(t *testing.T, portable bool) {
 		goroutines, files := runtime.NumGoroutine(), openFiles(t)
 		t.Run("nodes", func(t *testing.T) {
-			o := options{portable: portable, loops: 2, change: encrypted(certified(t, authority))}
+			o := options{portable: portable, loops: 2, change: encrypted(newNodeTLS(t, authority))}
 			nodes, d := cluster(t, 3, o)
 			large := strings.Repeat("x", 3<<20)
 			for i, n := range nodes {
@@ -70,7 +70,7 @@ func TestTLS(t *testing.T) {
 					t.Fatalf("%d bytes come back", len(o.content))
 				}
 			}
-			a := newAsking(t)
+			a := newRecorder(t)
 			for i := range uint64(1000) {
 				nodes[0].forward(2, a, i, nodes[0].request(5, "INCR", key(1, 2)))
 			}
@@ -83,49 +83,49 @@ func TestTLS(t *testing.T) {
 			await(t, "the end of the streams", func() bool { return !nodes[0].net.Reachable(2) })
 			d = replace(t, nodes, d, 2, o)
 			for _, n := range nodes {
-				n.joined(d)
+				n.awaitConnected(d)
 			}
-			unaffected(t, nodes)
+			checkHealthy(t, nodes)
 		})
-		settled(t, goroutines, files)
+		awaitNoLeaks(t, goroutines, files)
 	})
 }
 
-func TestTLSStrangers(t *testing.T) {
+func TestTLSRejectsUnauthorizedPeers(t *testing.T) {
 	t.Parallel()
 	authority := newAuthority(t)
-	nodes, d := cluster(t, 2, options{change: encrypted(certified(t, authority))})
+	nodes, d := cluster(t, 2, options{change: encrypted(newNodeTLS(t, authority))})
 	n := nodes[0]
-	other := certified(t, newAuthority(t))
+	other := newNodeTLS(t, newAuthority(t))
 	before := n.net.Refused()
 
 	plain := dialUnauthenticated(t, n)
-	plain.send(greeting(n, d, 2, 1).append(nil, kindHello))
-	plain.closed()
+	plain.send(helloFrom(n, d, 2, 1).append(nil, kindHello))
+	plain.awaitClose()
 	c := tls.Client(dialUnauthenticated(t, n).Conn, &tls.Config{InsecureSkipVerify: true})
-	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
 		t.Error("welcome without a certificate")
 	}
 	c = tls.Client(dialUnauthenticated(t, n).Conn, other.ClientConfig("127.0.0.1"))
-	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
 		t.Error("another authority's node is satisfied")
 	}
 	config := other.ClientConfig("127.0.0.1")
 	config.InsecureSkipVerify = true
 	c = tls.Client(dialUnauthenticated(t, n).Conn, config)
-	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
 		t.Error("welcome with another authority's certificate")
 	}
-	c = tls.Client(dialUnauthenticated(t, n).Conn, certified(t, authority).ClientConfig("127.0.0.1"))
-	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err == nil {
+	c = tls.Client(dialUnauthenticated(t, n).Conn, newNodeTLS(t, authority).ClientConfig("127.0.0.1"))
+	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err == nil {
 		t.Error("a certificate is accepted without the cluster secret")
 	}
 	await(t, "five refusals", func() bool { return n.net.Refused() == before+5 })
 
 	// With the certificate a hello is wanted all the same; who says nothing, before or
 	// after the handshake, is not waited for.
-	mine := certified(t, authority)
-	h := greeting(n, d, 2, 1)
+	mine := newNodeTLS(t, authority)
+	h := helloFrom(n, d, 2, 1)
 	h.clusterID = strings.Repeat("f", 40)
 	c = tls.Client(dialUnauthenticated(t, n).Conn, mine.ClientConfig("127.0.0.1"))
 	if err := authenticate(t, c, n); err != nil {
@@ -148,46 +148,46 @@ func TestTLSStrangers(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	silent.closed()
-	(&raw{t, c}).closed()
+	silent.awaitClose()
+	(&rawConn{t, c}).awaitClose()
 	if took := time.Since(began); took < handshakeTimeout/2 {
 		t.Errorf("closed after %v", took)
 	}
-	unaffected(t, nodes)
+	checkHealthy(t, nodes)
 }
 
 // A node that cannot accept for a while is not deaf for ever.
-func TestAcceptingGoesOn(t *testing.T) {
+func TestAcceptResumesAfterErrors(t *testing.T) {
 	authority := newAuthority(t)
-	n := start(t, options{change: encrypted(certified(t, authority))})
-	l := &failing{fails: 3, conns: make(chan net.Conn)}
-	d := plan(2)
+	n := start(t, options{change: encrypted(newNodeTLS(t, authority))})
+	l := &flakyListener{fails: 3, conns: make(chan net.Conn)}
+	d := newTopology(2)
 	n.net.Serve(l)
-	n.follow(d, 1)
+	n.applyTopology(d, 1)
 	near, far := tcpPair(t)
 	select {
 	case l.conns <- near:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("nobody accepts any more")
 	}
-	c := tls.Client(far, certified(t, authority).ClientConfig("127.0.0.1"))
+	c := tls.Client(far, newNodeTLS(t, authority).ClientConfig("127.0.0.1"))
 	if err := authenticate(t, c, n); err != nil {
 		t.Fatal(err)
 	}
-	if err := sendHello(c, kindHello, greeting(n, d, 2, 1)); err != nil {
+	if err := sendHello(c, kindHello, helloFrom(n, d, 2, 1)); err != nil {
 		t.Error(err)
 	}
 }
 
 // failing is a listener of a process that has no descriptors left, for a while.
-type failing struct {
+type flakyListener struct {
 	fails int
 	conns chan net.Conn
 }
 
 type outOfFiles struct{ error }
 
-func (l *failing) Accept() (net.Conn, error) {
+func (l *flakyListener) Accept() (net.Conn, error) {
 	if l.fails > 0 {
 		l.fails--
 		return nil, &net.OpError{Op: "accept", Err: outOfFiles{os.ErrInvalid}}
@@ -199,8 +199,8 @@ func (l *failing) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-func (l *failing) Close() error   { close(l.conns); return nil }
-func (l *failing) Addr() net.Addr { return &net.TCPAddr{} }
+func (l *flakyListener) Close() error   { close(l.conns); return nil }
+func (l *flakyListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // tcpPair returns the two ends of a connection.
 func tcpPair(t testing.TB) (near, far net.Conn) {

@@ -62,7 +62,7 @@ func BenchmarkInlineSet(b *testing.B) {
 }
 
 // BenchmarkSetCut is a command that a read cut in two.
-func BenchmarkSetCut(b *testing.B) {
+func BenchmarkSetSplit(b *testing.B) {
 	buf := encode("SET", "key:000000000042", value64)
 	lim := DefaultLimits()
 	var p Parser

@@ -14,7 +14,7 @@ type detacher struct {
 	parser   Parser
 	lim      *Limits
 	tail     []byte // of a partial command
-	apart    []byte // of the bulk that was detached
+	bulk     []byte // of the bulk that was detached
 	missing  int    // of it and what follows it
 	detached int
 	outcome
@@ -23,11 +23,11 @@ type detacher struct {
 func (l *detacher) chunk(b []byte) {
 	if l.missing > 0 {
 		n := min(l.missing, len(b))
-		l.apart, l.missing, b = append(l.apart, b[:n]...), l.missing-n, b[n:]
+		l.bulk, l.missing, b = append(l.bulk, b[:n]...), l.missing-n, b[n:]
 		if l.missing > 0 {
 			return
 		}
-		l.parser.Attach(l.apart[:len(l.apart)-bulkTrailer])
+		l.parser.Attach(l.bulk[:len(l.bulk)-bulkTrailer])
 	}
 	buf := append(bytes.Clone(l.tail), b...)
 	n, err := feedBuffer(&l.parser, buf, l.lim, &l.outcome)
@@ -37,13 +37,13 @@ func (l *detacher) chunk(b []byte) {
 	l.tail = bytes.Clone(buf[n:])
 	if begin, size := l.parser.Detach(buf[n:], l.lim); size > 0 {
 		l.detached++
-		l.apart, l.missing, l.tail = bytes.Clone(begin), size+bulkTrailer-len(begin), nil
+		l.bulk, l.missing, l.tail = bytes.Clone(begin), size+bulkTrailer-len(begin), nil
 	}
 	clear(buf)
 }
 
 // Commands are what they are however large their words, and wherever the stream is cut.
-func TestLiftedWordsInAnyCut(t *testing.T) {
+func TestDetachedArgsWithAnySplit(t *testing.T) {
 	detached := 0
 	rapid.Check(t, func(t *rapid.T) {
 		word := rapid.Custom(func(t *rapid.T) string {
@@ -73,7 +73,7 @@ func TestLiftedWordsInAnyCut(t *testing.T) {
 }
 
 // The limits of a command count words that were read apart.
-func TestLiftedWordsAndTheQueryLimit(t *testing.T) {
+func TestDetachedArgsCountTowardQueryLimit(t *testing.T) {
 	lim := DefaultLimits()
 	lim.MaxQuery = 3 * LargeBulk
 	large := strings.Repeat("x", LargeBulk)
@@ -92,7 +92,7 @@ func TestLiftedWordsAndTheQueryLimit(t *testing.T) {
 }
 
 // A bulk that must not be so long, or is not known to be one, is left where it is.
-func TestNothingElseIsLifted(t *testing.T) {
+func TestOnlyLargeBulksAreDetached(t *testing.T) {
 	for _, c := range []struct {
 		in     string
 		unauth bool

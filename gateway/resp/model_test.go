@@ -133,10 +133,10 @@ const escapedQuote = "\uE000"
 
 // The three shapes of an argument's text, each anchored at its start.
 var (
-	plainRun    = regexp.MustCompile(`^[^ \t\r\n"']*`)
-	doubleRun   = regexp.MustCompile(`(?s)^"((?:\\.|[^"\\])*)"(?:[ \t\r\n\v\f]|$)`)
-	singleRun   = regexp.MustCompile(`(?s)^'([^']*)'(?:[ \t\r\n\v\f]|$)`)
-	escapeInTwo = regexp.MustCompile(`(?s)\\(x[0-9a-fA-F]{2}|.)`)
+	plainRun          = regexp.MustCompile(`^[^ \t\r\n"']*`)
+	doubleRun         = regexp.MustCompile(`(?s)^"((?:\\.|[^"\\])*)"(?:[ \t\r\n\v\f]|$)`)
+	singleRun         = regexp.MustCompile(`(?s)^'([^']*)'(?:[ \t\r\n\v\f]|$)`)
+	doubleQuoteEscape = regexp.MustCompile(`(?s)\\(x[0-9a-fA-F]{2}|.)`)
 )
 
 func modelSplit(line string) (args []string, ok bool) {
@@ -170,7 +170,7 @@ func modelSplit(line string) (args []string, ok bool) {
 }
 
 func modelUnescape(s string) string {
-	return escapeInTwo.ReplaceAllStringFunc(s, func(e string) string {
+	return doubleQuoteEscape.ReplaceAllStringFunc(s, func(e string) string {
 		if len(e) == 4 && e[1] == 'x' {
 			n, _ := new(big.Int).SetString(e[2:], 16)
 			return string(rune(n.Int64()))

@@ -26,7 +26,7 @@ func TestCasesAgainstModel(t *testing.T) {
 // longestCut is the longest stream that is cut at every place, which costs its square.
 const longestCut = 400
 
-func TestCutAtEveryByte(t *testing.T) {
+func TestSplitAtEveryByte(t *testing.T) {
 	for _, c := range streamCases {
 		stream := []byte(c.in)
 		if len(stream) > longestCut {
@@ -179,7 +179,7 @@ func TestLimitsAreReadAtEachHeader(t *testing.T) {
 }
 
 // A line limit that falls below what was already searched is an error, not a panic.
-func TestInlineLimitFalls(t *testing.T) {
+func TestLoweringInlineLimit(t *testing.T) {
 	lim := DefaultLimits()
 	var p Parser
 	line := []byte(strings.Repeat("a", 1000))

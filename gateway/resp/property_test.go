@@ -19,7 +19,7 @@ func drawCuts(t *rapid.T, length int) []int {
 }
 
 // Any stream of valid commands comes out as it went in, however it is cut.
-func TestValidStreamsInAnyCut(t *testing.T) {
+func TestValidStreamsWithAnySplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		arg := rapid.StringMatching(`[\x00-\xff]{0,20}|[a-z]{0,3}|x{90,110}`)
 		commands := rapid.SliceOfN(rapid.SliceOfN(arg, 1, 14), 0, 8).Draw(t, "commands")
@@ -37,7 +37,7 @@ func TestValidStreamsInAnyCut(t *testing.T) {
 }
 
 // Any stream at all means the same in any cut, and what the model says.
-func TestAnyStreamInAnyCut(t *testing.T) {
+func TestAnyStreamWithAnySplit(t *testing.T) {
 	piece := rapid.OneOf(
 		rapid.SampledFrom([]string{
 			"*1\r\n", "*2\r\n", "*11\r\n", "*0\r\n", "*-1\r\n", "$4\r\nPING\r\n", "$0\r\n\r\n", "$3\r\n", "$99\r\n",

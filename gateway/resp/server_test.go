@@ -23,7 +23,7 @@ const (
 	recordedPath = "testdata/redis-7.0.15.txt"
 	password     = "secret"
 	// patience bounds a wait for redis-server; only a failing test reaches it.
-	patience = 10 * time.Second
+	redisTimeout = 10 * time.Second
 )
 
 // exchange is what a server sent, and whether it closed the connection by itself.
@@ -36,7 +36,7 @@ func (x exchange) String() string { return fmt.Sprintf("%+.300q closed=%v", x.re
 
 // answer is redis-server's reply to a command. known is false for commands whose reply
 // the tests do not predict.
-func answer(args []string, unauth bool) (reply string, closes, known bool) {
+func predictReply(args []string, unauth bool) (reply string, closes, known bool) {
 	name := strings.ToUpper(args[0])
 	if IsCrossProtocol([]byte(args[0])) {
 		return "", true, true
@@ -60,9 +60,9 @@ func answer(args []string, unauth bool) (reply string, closes, known bool) {
 }
 
 // expect is the exchange that the parser's outcome amounts to.
-func expect(o outcome, unauth bool) (x exchange, known bool) {
+func predictExchange(o outcome, unauth bool) (x exchange, known bool) {
 	for _, c := range o.commands {
-		reply, closes, known := answer(c, unauth)
+		reply, closes, known := predictReply(c, unauth)
 		if !known {
 			return x, false
 		}
@@ -128,7 +128,7 @@ func TestRecorded(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			lim := c.limits()
 			o := feed([]byte(c.in), &lim)
-			got, known := expect(o, c.unauth)
+			got, known := predictExchange(o, c.unauth)
 			if !known {
 				t.Fatalf("no prediction for %v", o)
 			}
@@ -200,7 +200,7 @@ func (r *redisServer) send(t *testing.T, in string, unauth, expectClose bool) (x
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(redisTimeout))
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
@@ -222,7 +222,7 @@ func TestLiveRecorded(t *testing.T) {
 	var lines strings.Builder
 	for _, c := range streamCases {
 		lim := c.limits()
-		want, known := expect(feed([]byte(c.in), &lim), c.unauth)
+		want, known := predictExchange(feed([]byte(c.in), &lim), c.unauth)
 		if !known {
 			t.Errorf("%v: no prediction", c)
 		}
@@ -249,7 +249,7 @@ func TestLiveMutated(t *testing.T) {
 	for range streams {
 		c := streamCase{name: "mutated", in: mutated(rng)}
 		lim := c.limits()
-		want, known := expect(feed([]byte(c.in), &lim), false)
+		want, known := predictExchange(feed([]byte(c.in), &lim), false)
 		if !known {
 			continue
 		}

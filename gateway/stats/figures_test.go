@@ -13,7 +13,7 @@ import (
 )
 
 // TestRows: a duration is in the class that ends above it, and not below the one before.
-func TestRows(t *testing.T) {
+func TestBucketBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(1000, int64(20*time.Second)).Draw(t, "d"))
 		bucket := BucketOf(d)

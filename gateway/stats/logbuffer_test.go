@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestLinesShortenWhatTheyRetain(t *testing.T) {
+func TestLogBufferTruncatesLongLines(t *testing.T) {
 	lines, long := NewLogBuffer(slog.NewTextHandler(io.Discard, nil)), strings.Repeat("x", 100_000)
 	slog.New(lines).Warn(long, "value", long)
 	if line := lines.Since(0)[0]; len(line.Message)+len(line.Attrs) > 3*maxLineText {

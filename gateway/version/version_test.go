@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestOrigin(t *testing.T) {
+func TestDescribeBuild(t *testing.T) {
 	stamped := func(modified string) *debug.BuildInfo {
 		return &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-20261130091030-46ddf5e0de9a"}, Settings: []debug.BuildSetting{
 			{Key: "vcs.revision", Value: "46ddf5e0de9a78c568058438dcb4912a774b5c92"},

@@ -9,7 +9,7 @@ import (
 )
 
 // TestHelpForm: the frame around a container's help lines is Redis's.
-func TestHelpForm(t *testing.T) {
+func TestHelpFormat(t *testing.T) {
 	w := &reply.Writer{}
 	command.WriteHelp(w, []byte("obJect"), []string{"A", "    b"})
 	want := "*5\r\n+OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n" +
@@ -31,20 +31,20 @@ func TestCommandHelpNamesEverySubcommand(t *testing.T) {
 }
 
 // TestDocsForm: what only some commands have comes in Redis's order and types.
-func TestDocsForm(t *testing.T) {
-	row := &command.Spec{
+func TestDocsFormat(t *testing.T) {
+	spec := &command.Spec{
 		Name: "old", Group: command.GroupGeneric, Since: "1.0.0", Summary: "s", Complexity: "c", Arity: 2,
 		Keys: command.Key1(command.RO), Deprecated: "2.0.0", ReplacedBy: "`NEW`", SysCmd: true,
 		History: []command.Change{{Since: "1.2.0", What: "w"}},
 		Args: []command.Arg{{Name: "key", Type: command.ArgKey},
 			{Name: "empty", Type: command.ArgPureToken, Optional: true, Multiple: true, MultipleToken: true}},
 	}
-	table, err := command.NewTable([]*command.Spec{row})
+	table, err := command.NewTable([]*command.Spec{spec})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w := &reply.Writer{Proto: reply.RESP3}
-	table.WriteDocs(w, words("nosuch OLD"))
+	table.WriteDocs(w, splitArgs("nosuch OLD"))
 	want := "%1 old %9 summary s since 1.0.0 group generic complexity c doc_flags ~2 +deprecated +syscmd " +
 		"deprecated_since 2.0.0 replaced_by `NEW` history ~1 *2 1.2.0 w arguments *2 " +
 		"%3 name key type key key_spec_index :0 " +

@@ -11,7 +11,7 @@ import (
 )
 
 // hostileWord is a word that a client may say where keys are looked for.
-func hostileWord() *rapid.Generator[[]byte] {
+func hostileArg() *rapid.Generator[[]byte] {
 	return rapid.OneOf(
 		rapid.SampledFrom([][]byte{
 			[]byte("streams"), []byte("STORE"), []byte("StoreDist"), []byte("keys"), []byte("get"), []byte("set"),
@@ -45,7 +45,7 @@ func hostileCommand(table *command.Table) *rapid.Generator[[][]byte] {
 			most += 10
 		}
 		total := rapid.IntRange(least, most).Draw(t, "words")
-		return append(args, rapid.SliceOfN(hostileWord(), total-len(args), total-len(args)).Draw(t, "args")...)
+		return append(args, rapid.SliceOfN(hostileArg(), total-len(args), total-len(args)).Draw(t, "args")...)
 	})
 }
 
@@ -91,7 +91,7 @@ func TestKeysAreWithinHostileArguments(t *testing.T) {
 
 // TestKeysOfRefusedArguments: a router gets the keys that can be told, the
 // handler refuses the rest (or does not: the first is legal).
-func TestKeysOfRefusedArguments(t *testing.T) {
+func TestKeysOfInvalidArguments(t *testing.T) {
 	table := recordedTable(t)
 	for line, want := range map[string][]int{
 		"pfmerge d":               {1},
@@ -102,7 +102,7 @@ func TestKeysOfRefusedArguments(t *testing.T) {
 		"xread COUNT 1 STREAMS x": nil,
 		"georadius k 0 0 1 km x":  {1},
 	} {
-		args := words(line)
+		args := splitArgs(line)
 		info, refusal := table.Resolve(args)
 		if refusal != "" {
 			t.Fatalf("%s: %s", line, refusal)
@@ -123,7 +123,7 @@ func TestHugeCountAllocatesNothing(t *testing.T) {
 	table := recordedTable(t)
 	dst := make([]command.KeyPos, 0, 4)
 	for _, line := range []string{"zunion 2147483647 a", "eval s 2147483647 a", "sintercard 4294967295 a"} {
-		args := words(line)
+		args := splitArgs(line)
 		info, _ := table.Resolve(args)
 		if n := testing.AllocsPerRun(10, func() { _, _ = command.Keys(info, args, dst) }); n > 1 {
 			t.Errorf("%s: %v allocations; one may hold the error", line, n)

@@ -11,18 +11,18 @@ import (
 
 func recordedTable(t testing.TB) *command.Table {
 	t.Helper()
-	table, err := command.NewTable(commandtest.Specs(t), internalRows)
+	table, err := command.NewTable(commandtest.Specs(t), internalSpecs)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return table
 }
 
-var internalRows = []*command.Spec{
+var internalSpecs = []*command.Spec{
 	{Name: "half-of-mset", Arity: -3, Flags: command.Internal | command.Write, Route: command.RouteLocal},
 }
 
-func words(line string) [][]byte {
+func splitArgs(line string) [][]byte {
 	var args [][]byte
 	for _, word := range strings.Fields(line) {
 		args = append(args, []byte(word))
@@ -91,17 +91,17 @@ func asciiLower(word []byte) string {
 	return string(lower)
 }
 
-func TestInternalRowsAreHidden(t *testing.T) {
+func TestInternalCommandsAreHidden(t *testing.T) {
 	table := recordedTable(t)
-	name := internalRows[0].Name
+	name := internalSpecs[0].Name
 	info := table.Internal(name)
-	if info == nil || info.Spec != internalRows[0] || table.ByID(info.ID) != info {
+	if info == nil || info.Spec != internalSpecs[0] || table.ByID(info.ID) != info {
 		t.Fatalf("Internal(%q) = %v", name, info)
 	}
 	if table.Lookup([]byte(name)) != nil || table.ByFullName([]byte(name)) != nil {
 		t.Error("a client can name an internal command")
 	}
-	if _, refusal := table.Resolve(words(name + " a b")); !strings.HasPrefix(string(refusal), "ERR unknown command") {
+	if _, refusal := table.Resolve(splitArgs(name + " a b")); !strings.HasPrefix(string(refusal), "ERR unknown command") {
 		t.Errorf("Resolve answers %q", refusal)
 	}
 	if table.Internal("get") != nil {
@@ -126,7 +126,7 @@ func TestIDsAreDenseAndInOrder(t *testing.T) {
 	}
 }
 
-func TestResolveRefuses(t *testing.T) {
+func TestResolveErrors(t *testing.T) {
 	table := recordedTable(t)
 	for _, c := range []struct{ line, want string }{
 		{"GeT k", ""},
@@ -142,7 +142,7 @@ func TestResolveRefuses(t *testing.T) {
 		{"nosuch", "ERR unknown command 'nosuch', with args beginning with: "},
 		{"nosuch a b", "ERR unknown command 'nosuch', with args beginning with: 'a' 'b' "},
 	} {
-		info, refusal := table.Resolve(words(c.line))
+		info, refusal := table.Resolve(splitArgs(c.line))
 		if string(refusal) != c.want || (info == nil) != strings.Contains(c.want, "unknown") {
 			t.Errorf("%s: %v, %q; want %q", c.line, info, refusal, c.want)
 		}
@@ -161,9 +161,9 @@ func TestKeyPos(t *testing.T) {
 	}
 }
 
-func TestContradictionsAreRefused(t *testing.T) {
+func TestInconsistentSpecsAreRejected(t *testing.T) {
 	key := command.Key1(command.RO)
-	for want, rows := range map[string][]*command.Spec{
+	for want, specs := range map[string][]*command.Spec{
 		`command "get": declared twice`:          {{Name: "get", Arity: 2}, {Name: "get", Arity: 2}},
 		`command "a|b": declared twice`:          {{Name: "a", Arity: -2, Subs: []*command.Spec{{Name: "b", Arity: 2}, {Name: "b", Arity: 2}}}},
 		`command "i": declared twice`:            {{Name: "i", Arity: 1, Flags: command.Internal}, {Name: "i", Arity: 1, Flags: command.Internal}},
@@ -196,7 +196,7 @@ func TestContradictionsAreRefused(t *testing.T) {
 		`argument "b": no key spec`: {{Name: "x", Arity: 2, Args: []command.Arg{
 			{Name: "a", Type: command.ArgBlock, Args: []command.Arg{{Name: "b", Type: command.ArgKey}}}}}},
 	} {
-		_, err := command.NewTable(rows)
+		_, err := command.NewTable(specs)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want one that says %s", err, want)
 		}
@@ -208,7 +208,7 @@ func TestHotPathAllocatesNothing(t *testing.T) {
 	dst := make([]command.KeyPos, 0, 16)
 	for _, line := range []string{"GET k", "config get x", "mset a 1 b 2", "EVAL s 2 a b c", "set k v get",
 		"zunionstore d 2 a b", "xread count 1 streams a b 0 0", "sort k store d", "bitfield k get u8 0"} {
-		args := words(line)
+		args := splitArgs(line)
 		if n := testing.AllocsPerRun(100, func() {
 			info, refusal := table.Resolve(args)
 			if refusal != "" {
@@ -248,7 +248,7 @@ func BenchmarkResolveAndKeys(b *testing.B) {
 	table := recordedTable(b)
 	dst := make([]command.KeyPos, 0, 16)
 	for _, line := range []string{"GET k", "CONFIG GET x", "MSET a 1 b 2 c 3", "EVAL s 2 a b"} {
-		args := words(line)
+		args := splitArgs(line)
 		b.Run(line, func(b *testing.B) {
 			for b.Loop() {
 				info, _ := table.Resolve(args)
@@ -259,11 +259,11 @@ func BenchmarkResolveAndKeys(b *testing.B) {
 }
 
 // Commands are found by the numbers of their rows. Those without get numbers above all others.
-func TestNumbers(t *testing.T) {
-	row := func(name string, number uint16) *command.Spec {
+func TestCommandNumbers(t *testing.T) {
+	spec := func(name string, number uint16) *command.Spec {
 		return &command.Spec{Name: name, Number: number, Arity: 1, Route: command.RouteLocal}
 	}
-	table, err := command.NewTable([]*command.Spec{row("test", 0), row("b", 9), row("a", 2)})
+	table, err := command.NewTable([]*command.Spec{spec("test", 0), spec("b", 9), spec("a", 2)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -280,10 +280,10 @@ func TestNumbers(t *testing.T) {
 	if got := table.NumberSet(); got != "\x04\x06" {
 		t.Errorf("numbers %q", got)
 	}
-	if _, err := command.NewTable([]*command.Spec{row("a", 2), row("b", 2)}); err == nil {
+	if _, err := command.NewTable([]*command.Spec{spec("a", 2), spec("b", 2)}); err == nil {
 		t.Error("two commands have one number")
 	}
-	if _, err := command.NewTable([]*command.Spec{row("a", command.MaxNumber+1)}); err == nil {
+	if _, err := command.NewTable([]*command.Spec{spec("a", command.MaxNumber+1)}); err == nil {
 		t.Error("a number has no limit")
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 // ask posts a command under an epoch and returns where its answer will be:
 // "refused" where the shard is not here.
-func (p *part) ask(epoch uint64, line string) *string {
-	args, out, text := words(line), &reply.Writer{}, new(string)
+func (p *testShard) send(epoch uint64, line string) *string {
+	args, out, text := splitArgs(line), &reply.Writer{}, new(string)
 	info, _ := p.Table.Resolve(args)
 	r := &engine.Request{Cmd: info, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: p.Now, Epoch: epoch}
 	r.Done = func() {
@@ -28,45 +28,45 @@ func (p *part) ask(epoch uint64, line string) *string {
 	return text
 }
 
-func (p *part) asked(epoch uint64, line, want string) {
+func (p *testShard) expectReply(epoch uint64, line, want string) {
 	p.t.Helper()
-	if got := *p.ask(epoch, line); got != want {
+	if got := *p.send(epoch, line); got != want {
 		p.t.Errorf("%s under %d: %q, want %q", line, epoch, got, want)
 	}
 }
 
 func TestEpochs(t *testing.T) {
-	p := newPart(t)
-	p.asked(0, "SET a 1", "+OK")
-	p.asked(1, "GET a", "$1 1")
-	p.asked(2, "GET a", "refused")
+	p := newTestShard(t)
+	p.expectReply(0, "SET a 1", "+OK")
+	p.expectReply(1, "GET a", "$1 1")
+	p.expectReply(2, "GET a", "refused")
 	p.Engine.Close()
-	p.asked(0, "GET a", "refused")
-	p.asked(1, "GET a", "refused")
+	p.expectReply(0, "GET a", "refused")
+	p.expectReply(1, "GET a", "refused")
 	run := p.run(7, 1, "SET a 2")
 	p.do(run, "7 elsewhere")
 	p.Engine.Open(5)
-	p.asked(1, "GET a", "refused")
-	p.asked(5, "GET a", "$1 1")
+	p.expectReply(1, "GET a", "refused")
+	p.expectReply(5, "GET a", "$1 1")
 	run.Epoch = 1
 	p.do(run, "7 elsewhere")
 	run.Epoch = 5
 	p.do(run, "7 ran +OK")
 	p.abort(7)
-	p.idle()
+	p.expectIdle()
 }
 
 // A seal waits for sagas, makes them give way, holds everything back, and is over
 // without a trace, or with refusals.
 func TestSeal(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	p.do(p.run(7, 1, "SET a 1"), "7 ran +OK")
 	p.Engine.Seal()
 	p.expect("7 wound")
 	if p.Engine.Sealed() {
 		t.Error("sealed while a saga has a part")
 	}
-	waits := p.ask(1, "GET b")
+	waits := p.send(1, "GET b")
 	p.abort(7)
 	p.do(p.run(7, 2, "SET a 2"), "7 waits")
 	if !p.Engine.Sealed() || p.Engine.SagaCount() != 1 || *waits != "" {
@@ -78,13 +78,13 @@ func TestSeal(t *testing.T) {
 		t.Errorf("after the seal GET answered %q", *waits)
 	}
 	p.commit(7)
-	p.idle()
+	p.expectIdle()
 
 	p.Engine.Seal()
 	if !p.Engine.Sealed() {
 		t.Error("an idle shard is not sealed at once")
 	}
-	waits = p.ask(1, "SET a 3")
+	waits = p.send(1, "SET a 3")
 	p.do(p.run(8, 1, "SET a 4"), "8 waits")
 	p.Engine.Close()
 	p.expect("8 elsewhere")
@@ -92,14 +92,14 @@ func TestSeal(t *testing.T) {
 		t.Errorf("a command that was held back answered %q", *waits)
 	}
 	p.Engine.Open(2)
-	p.asked(2, "GET a", "$1 2")
-	p.idle()
+	p.expectReply(2, "GET a", "$1 2")
+	p.expectIdle()
 }
 
 // A waiter of another node is offered the key again and again until its
 // coordinator reacts, and is passed over if it does not want it any more.
 func TestRemoteWaiters(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	var k keyspace.Key
 	p.Engine.KS.Key(&k, 0, []byte("l"))
 	for _, saga := range []engine.SagaID{20, 21, 22} {
@@ -117,27 +117,27 @@ func TestRemoteWaiters(t *testing.T) {
 	if *popped != "$-1" || p.Engine.Waiting() != 0 {
 		t.Errorf("popped %q, %d keys are waited for", *popped, p.Engine.Waiting())
 	}
-	p.idle()
+	p.expectIdle()
 }
 
 // Commands that wait at a lock are refused when the node may not serve any more.
-func TestExpel(t *testing.T) {
-	p := newPart(t)
+func TestRejectWaiters(t *testing.T) {
+	p := newTestShard(t)
 	p.do(p.run(7, 1, "SET a 1"), "7 ran +OK")
-	waits := p.ask(1, "GET a")
+	waits := p.send(1, "GET a")
 	p.Engine.RejectWaiters()
 	if *waits != "refused" {
 		t.Errorf("it answered %q", *waits)
 	}
 	p.commit(7)
-	p.asked(1, "GET a", "$1 1")
-	p.idle()
+	p.expectReply(1, "GET a", "$1 1")
+	p.expectIdle()
 }
 
 // A move that is given up does not unseal a shard that is being handed over, nor the other way round.
 func TestTwoSealers(t *testing.T) {
 	for _, order := range [][2]engine.Sealer{{engine.SealForMove, engine.SealForHandoff}, {engine.SealForHandoff, engine.SealForMove}} {
-		e := newPart(t).Engine
+		e := newTestShard(t).Engine
 		order[0].Seal(e)
 		order[1].Seal(e)
 		if order[0].Unseal(e); !e.Sealed() {

@@ -7,14 +7,14 @@ import (
 )
 
 // read is a task that shares its keys.
-func (p *part) read(saga engine.SagaID, lines ...string) *engine.Task {
+func (p *testShard) read(saga engine.SagaID, lines ...string) *engine.Task {
 	o := p.run(saga, 1, lines...)
 	o.ReadOnly = true
 	return o
 }
 
 func TestReadersShareAKey(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	p.Do("SET a 1")
 	p.do(p.read(5, "GET a"), "5 ran $1 1")
 	p.do(p.read(6, "GET a", "GET b"), "6 ran $1 1 $-1")
@@ -31,13 +31,13 @@ func TestReadersShareAKey(t *testing.T) {
 		t.Errorf("the command has answered %q", *write)
 	}
 	p.commit(8)
-	p.idle()
+	p.expectIdle()
 }
 
 // A key does not end for one reader while another, who has read it, has not ended: it
 // may read elsewhere what has come after that end.
 func TestReadersShareAKeyThatExpires(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	p.Engine.KS.ActiveExpiryOff = true
 	p.Do("SET a 1 PX 100")
 	p.Do("SET b 2")
@@ -58,13 +58,13 @@ func TestReadersShareAKeyThatExpires(t *testing.T) {
 	}
 	p.do(p.read(9, "GET a"), "9 ran $-1")
 	p.commit(9)
-	p.idle()
+	p.expectIdle()
 }
 
 // A key that has ended for a saga which shares it has ended for the others, and stays so
 // if the saga that has seen it first is aborted.
-func TestEndedStaysEnded(t *testing.T) {
-	p := newPart(t)
+func TestExpiredSharedKeyStaysExpired(t *testing.T) {
+	p := newTestShard(t)
 	p.Do("SET a 1 PX 10")
 	p.do(p.run(2, 1, "GET a"), "2 ran $1 1")
 	p.Now += 10
@@ -79,12 +79,12 @@ func TestEndedStaysEnded(t *testing.T) {
 		t.Errorf("%d keys are there once more", n)
 	}
 	p.commit(4)
-	p.idle()
+	p.expectIdle()
 }
 
 // What a saga has read in one round is there in the next, though its time has come.
-func TestReadersFindAgainWhatTheyHaveRead(t *testing.T) {
-	p := newPart(t)
+func TestReadsAreRepeatableForReaders(t *testing.T) {
+	p := newTestShard(t)
 	p.Do("SET a 1 PX 10")
 	p.do(p.read(5, "GET a"), "5 ran $1 1")
 	p.Now += 10
@@ -94,12 +94,12 @@ func TestReadersFindAgainWhatTheyHaveRead(t *testing.T) {
 	p.do(p.read(6, "GET a"), "6 waits")
 	p.commit(5, "6 ran $-1")
 	p.commit(6)
-	p.idle()
+	p.expectIdle()
 }
 
 // So it is for a saga that writes: one that reads a large value in slices must not lose the second half.
-func TestWritersFindAgainWhatTheyHaveRead(t *testing.T) {
-	p := newPart(t)
+func TestReadsAreRepeatableForWriters(t *testing.T) {
+	p := newTestShard(t)
 	p.Do("SET a 1 PX 10")
 	p.do(p.run(5, 1, "GET a", "SET b 1"), "5 ran $1 1 +OK")
 	p.Now += 10
@@ -107,5 +107,5 @@ func TestWritersFindAgainWhatTheyHaveRead(t *testing.T) {
 	p.commit(5)
 	p.do(p.run(6, 1, "GET a"), "6 ran $-1")
 	p.commit(6)
-	p.idle()
+	p.expectIdle()
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A value that is stored slice by slice is there as a whole once the saga has committed. If that is aborted, the key is as it was.
-func TestSlicesAreUndone(t *testing.T) {
+func TestSlicedStoreIsAtomic(t *testing.T) {
 	one := string(zset.AppendScore(nil, 1))
 	sets := [][]string{
 		{set.StoreStep, "d", "*2\r\n$1\r\na\r\n$1\r\nb\r\n", "sunionstore"}, {set.ExtendStep, "d", "*2\r\n$1\r\nb\r\n$1\r\nc\r\n"},
@@ -29,20 +29,20 @@ func TestSlicesAreUndone(t *testing.T) {
 		}},
 	} {
 		t.Run(c.before, func(t *testing.T) {
-			p := newPart(t)
+			p := newTestShard(t)
 			p.Do(c.before)
 			was := p.Snapshot()
 			store := func(saga engine.SagaID) {
-				for _, words := range c.steps {
-					task, args := p.run(saga, 1), make([][]byte, len(words))
-					for i := range words {
-						args[i] = []byte(words[i])
+				for _, strs := range c.steps {
+					task, args := p.run(saga, 1), make([][]byte, len(strs))
+					for i := range strs {
+						args[i] = []byte(strs[i])
 					}
 					all := p.Table.All()
-					info := all[slices.IndexFunc(all, func(info *command.Info) bool { return info.FullName == words[0] })]
+					info := all[slices.IndexFunc(all, func(info *command.Info) bool { return info.FullName == strs[0] })]
 					task.Steps = []engine.SagaStep{{Cmd: info, Key: 1, Args: args}}
 					if p.Engine.HandleTask(task); task.Result != engine.Ran {
-						t.Fatalf("%s has ended as %d", words[0], task.Result)
+						t.Fatalf("%s has ended as %d", strs[0], task.Result)
 					}
 				}
 			}
@@ -53,7 +53,7 @@ func TestSlicesAreUndone(t *testing.T) {
 			store(6)
 			p.commit(6)
 			p.Expect(c.look, c.want)
-			p.idle()
+			p.expectIdle()
 		})
 	}
 }

@@ -21,17 +21,17 @@ import (
 
 // part is a shard of which it is written down how its tasks end, and what it tells
 // coordinators.
-type part struct {
+type testShard struct {
 	*enginetest.Harness
 	t        testing.TB
-	heard    []string
+	got      []string
 	attempts map[engine.SagaID]uint64 // that have had a task
 }
 
-func newPart(t testing.TB) *part {
+func newTestShard(t testing.TB) *testShard {
 	t.Helper()
-	p := &part{
-		Harness: enginetest.New(t, slices.Concat(str.Commands, list.Commands, set.Commands, zset.Commands, []engine.Command{{Spec: &boomRow, Run: boom}})),
+	p := &testShard{
+		Harness: enginetest.New(t, slices.Concat(str.Commands, list.Commands, set.Commands, zset.Commands, []engine.Command{{Spec: &boomSpec, Run: boom}})),
 		t:       t, attempts: map[engine.SagaID]uint64{},
 	}
 	p.Engine.SetCoordinators(2, p)
@@ -39,28 +39,28 @@ func newPart(t testing.TB) *part {
 }
 
 // Answer implements engine.Coordinators.
-func (p *part) Respond(a *engine.SagaResponse) {
+func (p *testShard) Respond(a *engine.SagaResponse) {
 	if a.Shard != 2 {
 		p.t.Errorf("an answer from shard %d", a.Shard)
 	}
 	name := map[engine.ResponseKind]string{engine.ResponseWound: "wound", engine.ResponseWaiting: "waits", engine.ResponseKeyOffered: "handed"}[a.Kind]
-	p.heard = append(p.heard, fmt.Sprint(a.Saga, " ", name))
+	p.got = append(p.got, fmt.Sprint(a.Saga, " ", name))
 }
 
-func (p *part) done(t *engine.Task) {
+func (p *testShard) done(t *engine.Task) {
 	text := map[engine.TaskResult]string{engine.Failed: "failed", engine.Ran: "ran", engine.WrongNode: "elsewhere", engine.InDoubt: "doubtful"}[t.Result]
 	if t.Result == engine.Ran {
 		text += " " + strings.TrimSpace(strings.ReplaceAll(string(t.Out), "\r\n", " "))
 	}
-	p.heard = append(p.heard, strings.TrimSpace(fmt.Sprint(t.Saga, " ", text)))
+	p.got = append(p.got, strings.TrimSpace(fmt.Sprint(t.Saga, " ", text)))
 }
 
 // run makes a task with a step for each line.
-func (p *part) run(saga engine.SagaID, attempt uint64, lines ...string) *engine.Task {
+func (p *testShard) run(saga engine.SagaID, attempt uint64, lines ...string) *engine.Task {
 	t := &engine.Task{Saga: saga, Attempt: attempt, Now: p.Now, Proto: reply.RESP2, First: p.attempts[saga] != attempt, Done: p.done}
 	p.attempts[saga] = attempt
 	for _, line := range lines {
-		args := words(line)
+		args := splitArgs(line)
 		info, refusal := p.Table.Resolve(args)
 		if refusal != "" {
 			p.t.Fatal(refusal)
@@ -70,7 +70,7 @@ func (p *part) run(saga engine.SagaID, attempt uint64, lines ...string) *engine.
 	return t
 }
 
-func words(line string) (args [][]byte) {
+func splitArgs(line string) (args [][]byte) {
 	for _, w := range strings.Fields(line) {
 		args = append(args, []byte(w))
 	}
@@ -78,34 +78,34 @@ func words(line string) (args [][]byte) {
 }
 
 // do gives the shard a task and expects to hear this.
-func (p *part) do(t *engine.Task, want ...string) {
+func (p *testShard) do(t *engine.Task, want ...string) {
 	p.t.Helper()
-	p.heard = nil
+	p.got = nil
 	if p.Engine.HandleTask(t); t.Kind == engine.TaskRun && t.Result != engine.Waiting {
 		p.done(t)
 	}
 	p.expect(want...)
 }
 
-func (p *part) commit(saga engine.SagaID, want ...string) {
+func (p *testShard) commit(saga engine.SagaID, want ...string) {
 	p.t.Helper()
 	p.do(&engine.Task{Kind: engine.TaskCommit, Saga: saga, Attempt: p.attempts[saga], Now: p.Now}, want...)
 }
 
-func (p *part) abort(saga engine.SagaID, want ...string) {
+func (p *testShard) abort(saga engine.SagaID, want ...string) {
 	p.t.Helper()
 	p.do(&engine.Task{Kind: engine.TaskAbort, Saga: saga, Attempt: p.attempts[saga], Now: p.Now}, want...)
 }
 
-func (p *part) expect(want ...string) {
+func (p *testShard) expect(want ...string) {
 	p.t.Helper()
-	if !slices.Equal(p.heard, want) {
-		p.t.Errorf("heard %q, want %q", p.heard, want)
+	if !slices.Equal(p.got, want) {
+		p.t.Errorf("heard %q, want %q", p.got, want)
 	}
-	p.heard = nil
+	p.got = nil
 }
 
-func (p *part) idle() {
+func (p *testShard) expectIdle() {
 	p.t.Helper()
 	if p.Engine.SagaCount() != 0 || p.Engine.AnyLocked() {
 		p.t.Errorf("%d sagas, locked %v", p.Engine.SagaCount(), p.Engine.AnyLocked())
@@ -113,8 +113,8 @@ func (p *part) idle() {
 }
 
 // post sends a command that may have to wait; its reply comes into the result.
-func (p *part) post(line string) *string {
-	args, out, text := words(line), &reply.Writer{}, new(string)
+func (p *testShard) post(line string) *string {
+	args, out, text := splitArgs(line), &reply.Writer{}, new(string)
 	info, _ := p.Table.Resolve(args)
 	r := &engine.Request{Cmd: info, Slot: slot.Of(args[1]), Key: 1, Args: args, Out: out, Now: p.Now}
 	r.Done = func() { *text += strings.TrimSpace(strings.ReplaceAll(string(out.Buf), "\r\n", " ")) }
@@ -123,7 +123,7 @@ func (p *part) post(line string) *string {
 }
 
 func TestCommitAndAbort(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	p.Do("SET a 1")
 	p.ExpectEvents("set a")
 	p.do(p.run(7, 1, "INCR a", "GET a"), "7 ran :2 $1 2")
@@ -143,12 +143,12 @@ func TestCommitAndAbort(t *testing.T) {
 	p.ExpectEvents("incrby a", "incrby a")
 	p.Expect("GET a", "$1 3")
 	p.commit(7)
-	p.idle()
+	p.expectIdle()
 }
 
 // What belongs to an attempt that is over, or never was here, changes nothing.
 func TestAttempts(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	p.do(p.run(7, 1, "INCR a"), "7 ran :1")
 	old := p.run(7, 1, "INCR a")
 	p.do(p.run(7, 2, "INCR a"), "7 ran :1") // undoes the last one
@@ -157,11 +157,11 @@ func TestAttempts(t *testing.T) {
 	p.commit(7)
 	p.Expect("GET a", "$1 1")
 	p.do(p.run(7, 2), "7 elsewhere") // not there any more
-	p.idle()
+	p.expectIdle()
 }
 
 func TestOlderWins(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	p.do(p.run(5, 1, "INCR a"), "5 ran :1")
 	p.do(p.run(7, 1, "INCR a"), "7 waits") // younger
 	p.do(p.run(3, 1, "INCR a"), "5 wound", "3 waits")
@@ -170,11 +170,11 @@ func TestOlderWins(t *testing.T) {
 	p.commit(3, "5 ran :2")
 	p.commit(5, "7 ran :3")
 	p.commit(7)
-	p.idle()
+	p.expectIdle()
 }
 
 func TestWholeShard(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	p.do(p.run(5, 1, "SET a 1"), "5 ran +OK")
 	all := p.run(7, 1)
 	all.Locks = []engine.Lock{{Key: locks.Key{All: true}}}
@@ -188,12 +188,12 @@ func TestWholeShard(t *testing.T) {
 	if *behind != "$-1" {
 		t.Errorf("then it is %q", *behind)
 	}
-	p.idle()
+	p.expectIdle()
 }
 
 // Replies that nobody wants are not kept.
-func TestMute(t *testing.T) {
-	p := newPart(t)
+func TestDiscardReplies(t *testing.T) {
+	p := newTestShard(t)
 	task := p.run(5, 1, "SET a 1", "GET a")
 	task.DiscardReplies = true
 	p.do(task, "5 ran")
@@ -202,13 +202,13 @@ func TestMute(t *testing.T) {
 	}
 	p.commit(5)
 	p.Expect("GET a", "$1 1")
-	p.idle()
+	p.expectIdle()
 }
 
 // Blocked clients are served when the saga commits, before those who wait for its locks, and
 // not when it is aborted.
 func TestServedAtCommit(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	var served string
 	w := &engine.Waiter{
 		Claim: func() bool { return true }, Done: func(out []byte) { served = string(out) },
@@ -239,12 +239,12 @@ func TestServedAtCommit(t *testing.T) {
 	if served != "$1\r\nx\r\n" || *popped != "$1 y" {
 		t.Errorf("served %q, and then popped %q", served, *popped)
 	}
-	p.idle()
+	p.expectIdle()
 }
 
 // A key is handed to the saga of a blocked client before anybody else sees it.
 func TestHandedOver(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	var handed string
 	w := &engine.Waiter{Claim: func() bool { return true }, Kind: 1, Saga: 9}
 	w.Handoff = func(_ int, key []byte, position uint64) {
@@ -267,13 +267,13 @@ func TestHandedOver(t *testing.T) {
 	if *popped != "$-1" {
 		t.Errorf("popped %q after the saga took the last", *popped)
 	}
-	p.idle()
+	p.expectIdle()
 }
 
 // A saga that waits says so again from time to time, and whom it waits for is wounded again.
 // The time for that is the node's, wherever a coordinator's clock has taken the shard's.
-func TestReminders(t *testing.T) {
-	p := newPart(t)
+func TestNotificationsAreResent(t *testing.T) {
+	p := newTestShard(t)
 	p.Engine.Tick(p.Now)
 	p.do(p.run(7, 1, "SET b 1"), "7 ran +OK")
 	waits := p.run(6, 1, "SET b 1")
@@ -289,7 +289,7 @@ func TestReminders(t *testing.T) {
 	p.expect("7 wound", "6 waits")
 }
 
-var boomRow = command.Spec{
+var boomSpec = command.Spec{
 	Name: "boom", Arity: 2, Flags: command.Write, Keys: command.Key1(command.RW), Route: command.RouteSingle,
 }
 
@@ -297,7 +297,7 @@ var boomRow = command.Spec{
 func boom(*engine.Ctx) { panic("boom") }
 
 // stumbles runs f, which panics with boom.
-func (p *part) stumbles(f func()) {
+func (p *testShard) expectPanic(f func()) {
 	p.t.Helper()
 	defer func() {
 		if r := recover(); r != "boom" {
@@ -309,10 +309,10 @@ func (p *part) stumbles(f func()) {
 
 // A step that panics fails its saga and nobody else's.
 func TestFailingStep(t *testing.T) {
-	p := newPart(t)
+	p := newTestShard(t)
 	p.do(p.run(3, 1, "SET b 1"), "3 ran +OK")
 	fails := p.run(5, 1, "SET a 1", "BOOM a")
-	p.stumbles(func() { p.Engine.HandleTask(fails) })
+	p.expectPanic(func() { p.Engine.HandleTask(fails) })
 	if fails.Result != engine.Failed {
 		t.Errorf("the task ends as %d", fails.Result)
 	}
@@ -322,37 +322,37 @@ func TestFailingStep(t *testing.T) {
 		t.Errorf("after the abort it is %q", *waits)
 	}
 	p.commit(3)
-	p.idle()
+	p.expectIdle()
 }
 
 // A command that panics after it has waited is answered, as are all who wait for the
 // same lock, and the saga that let them go.
 func TestFailingWaiter(t *testing.T) {
 	const internal = "-" + string(reply.ErrInternal)
-	p := newPart(t)
+	p := newTestShard(t)
 	p.do(p.run(3, 1, "SET a 1"), "3 ran +OK")
 	before, boom, again, after := p.post("GET a"), p.post("BOOM a"), p.post("BOOM a"), p.post("GET a")
-	p.stumbles(func() { p.commit(3) })
+	p.expectPanic(func() { p.commit(3) })
 	for i, text := range []*string{before, boom, again, after} {
 		if want := []string{"$1 1", internal, internal, "$1 1"}[i]; *text != want {
 			t.Errorf("waiter %d: %q, want %q", i, *text, want)
 		}
 	}
 	done := 0
-	r := &engine.Request{Cmd: p.Table.Lookup([]byte("boom")), Slot: slot.Of([]byte("a")), Key: 1, Args: words("BOOM a"), Out: &reply.Writer{}, Now: p.Now}
+	r := &engine.Request{Cmd: p.Table.Lookup([]byte("boom")), Slot: slot.Of([]byte("a")), Key: 1, Args: splitArgs("BOOM a"), Out: &reply.Writer{}, Now: p.Now}
 	r.Done = func() { done++ }
-	p.stumbles(func() { p.Engine.HandleMessage(r) })
+	p.expectPanic(func() { p.Engine.HandleMessage(r) })
 	if got := strings.TrimSpace(string(r.Out.Buf)); got != internal || done != 1 {
 		t.Errorf("without waiting: %q, %d times", got, done)
 	}
-	p.idle()
+	p.expectIdle()
 }
 
 // BenchmarkTask is a saga's life on a shard: it runs one step, and commits.
 func BenchmarkTask(b *testing.B) {
 	for _, line := range []string{"GET key", "SET key value"} {
 		b.Run(line, func(b *testing.B) {
-			p := newPart(b)
+			p := newTestShard(b)
 			p.Do("SET key value")
 			t, steps := &engine.Task{}, p.run(1, 1, line).Steps
 			b.ReportAllocs()

@@ -80,7 +80,7 @@ func TestWatchersAreIndependent(t *testing.T) {
 
 // A watch of before the shard was lost with its process is over, though somebody else
 // watches the key now.
-func TestWatchOfAnEarlierProcess(t *testing.T) {
+func TestWatchFromPreviousIncarnationFails(t *testing.T) {
 	h := newHarness(t)
 	h.Engine.Open(1)
 	h.Do("~watch k")

@@ -9,7 +9,7 @@ import (
 )
 
 // moveAll brings what is left of p's export to another engine, and returns that.
-func (p *part) moveAll(chunks [][]byte) *enginetest.Harness {
+func (p *testShard) finishMove(chunks [][]byte) *enginetest.Harness {
 	p.t.Helper()
 	p.Engine.Seal()
 	for done := false; !done; {
@@ -36,7 +36,7 @@ func (p *part) moveAll(chunks [][]byte) *enginetest.Harness {
 }
 
 // walk takes the chunks that there are while a saga holds a key.
-func (p *part) walk() (chunks [][]byte) {
+func (p *testShard) availableChunks() (chunks [][]byte) {
 	for {
 		chunk, _ := p.Engine.ExportChunk(9, 1<<16)
 		if chunk == nil {
@@ -48,9 +48,9 @@ func (p *part) walk() (chunks [][]byte) {
 
 // A key that a saga has deleted when the walk comes by, and that is undone, travels:
 // whether the saga has begun after the export or before.
-func TestExportOfWhatIsUndone(t *testing.T) {
+func TestExportIncludesRolledBackDelete(t *testing.T) {
 	for _, late := range []bool{true, false} {
-		p := newPart(t)
+		p := newTestShard(t)
 		p.Do("SET a 1")
 		p.Do("SET b 2")
 		p.Engine.SetCoordinators(2, p)
@@ -61,9 +61,9 @@ func TestExportOfWhatIsUndone(t *testing.T) {
 		if !late {
 			p.Engine.BeginExport(9)
 		}
-		chunks := p.walk()
+		chunks := p.availableChunks()
 		p.abort(7)
-		to := p.moveAll(chunks)
+		to := p.finishMove(chunks)
 		to.Expect("GET a", "$1 1")
 		to.Expect("GET b", "$1 2")
 		to.Expect("GET c", "$-1")

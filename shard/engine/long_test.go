@@ -12,14 +12,14 @@ import (
 
 // A command that takes long while an event loop waits for it does nothing, but for telling so.
 func TestLongCommandsLeaveTheLoop(t *testing.T) {
-	p := newPart(t)
-	words := ""
+	p := newTestShard(t)
+	elements := ""
 	for i := range 400 {
-		words += fmt.Sprint(" ", i+1000)
+		elements += fmt.Sprint(" ", i+1000)
 	}
-	p.Do("SADD set" + words)
-	p.Do("RPUSH list" + words)
-	p.Do("ZADD zset" + strings.ReplaceAll(words, " ", " 1 "))
+	p.Do("SADD set" + elements)
+	p.Do("RPUSH list" + elements)
+	p.Do("ZADD zset" + strings.ReplaceAll(elements, " ", " 1 "))
 	for _, c := range []struct {
 		line  string
 		waits bool

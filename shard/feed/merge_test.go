@@ -26,42 +26,42 @@ func names(stream []byte) (all []string) {
 }
 
 // world has nodes with one shard each, on which sagas run in any order while their feeds are fetched at any time.
-type world struct {
-	shards   []*Shard
-	readers  []*Reader
-	ended    [][]string          // by node: the sagas that have committed there
-	after    map[string][]string // the sagas that one must follow
-	parts    map[string]int      // of those that commit
-	now      int64
-	skew     int64    // between the clocks of two nodes
-	answered []string // sagas whose clients may have their replies
+type mergeSim struct {
+	shards       []*Shard
+	readers      []*Reader
+	committed    [][]string          // by node: the sagas that have committed there
+	after        map[string][]string // the sagas that one must follow
+	parts        map[string]int      // of those that commit
+	now          int64
+	skew         int64    // between the clocks of two nodes
+	acknowledged []string // sagas whose clients may have their replies
 }
 
 // saga returns the steps of a saga on these nodes.
-func (w *world) saga(number int, nodes []int, commits bool) (steps []func()) {
+func (w *mergeSim) saga(number int, nodes []int, commits bool) (steps []func()) {
 	id, name := Saga{ID: uint64(number)}, strconv.Itoa(number)
 	for _, n := range nodes {
 		steps = append(steps, func() {
-			w.after[name] = append(w.after[name], w.ended[n]...)
+			w.after[name] = append(w.after[name], w.committed[n]...)
 			w.shards[n].BeginSagaTask()
 			w.shards[n].Add(Plain, 0, name)
 			if w.shards[n].EndSagaTask(id, false); w.skew == 0 && n == nodes[len(nodes)-1] {
-				w.after[name], w.answered = append(w.after[name], w.answered...), append(w.answered, name)
+				w.after[name], w.acknowledged = append(w.after[name], w.acknowledged...), append(w.acknowledged, name)
 			}
 		})
 	}
 	for _, n := range nodes {
 		steps = append(steps, func() {
 			if w.shards[n].EndSaga(id, commits); commits {
-				w.ended[n], w.parts[name] = append(w.ended[n], name), len(nodes)
+				w.committed[n], w.parts[name] = append(w.committed[n], name), len(nodes)
 			}
 		})
 	}
 	return steps
 }
 
-func newWorld(t *testing.T, nodes int) *world {
-	w := &world{ended: make([][]string, nodes), after: map[string][]string{}, parts: map[string]int{}}
+func newMergeSim(t *testing.T, nodes int) *mergeSim {
+	w := &mergeSim{committed: make([][]string, nodes), after: map[string][]string{}, parts: map[string]int{}}
 	for i := range nodes {
 		f, ks := &Feed{Now: func() int64 { w.now++; return w.now + int64(i)*w.skew }}, keyspace.New(0, slot.Count, 1)
 		t.Cleanup(ks.Close)
@@ -75,7 +75,7 @@ func newWorld(t *testing.T, nodes int) *world {
 func TestMerge(t *testing.T) {
 	const nodes = 3
 	for seed := range uint64(500) {
-		r, w, m := rand.New(rand.NewPCG(seed, 0)), newWorld(t, nodes), NewMerger(nodes, nodes)
+		r, w, m := rand.New(rand.NewPCG(seed, 0)), newMergeSim(t, nodes), NewMerger(nodes, nodes)
 		w.skew = int64(seed%3) * 20
 		var running [][]func()
 		for i := range 20 {
@@ -119,8 +119,8 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeToldBreaksTheStream(t *testing.T) {
-	w := newWorld(t, 1)
+func TestUnpropagatedChangeBreaksTheStream(t *testing.T) {
+	w := newMergeSim(t, 1)
 	s := w.shards[0]
 	s.Add(AllShards, 0, "FLUSHALL")
 	s.Flush()

@@ -9,7 +9,7 @@ import (
 
 // TestUndoOfWhatIsMadeAndFilled: the elements of a value that a saga has made go with it, and once it is there to
 // stay, changes of them are undone one by one.
-func TestUndoOfWhatIsMadeAndFilled(t *testing.T) {
+func TestRollbackOfCreatedValue(t *testing.T) {
 	ks := keyspace.New(0, 1<<14, 1)
 	defer ks.Close()
 	key := keyspace.Entry{Name: []byte("key")}

@@ -175,7 +175,7 @@ func withoutClock(line string) string {
 	return strings.Join(slices.Delete(f, 5, 6), " ")
 }
 
-func TestForgetMakesFinal(t *testing.T) {
+func TestCommitMakesChangesFinal(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		ks := newKeyspace(t)
 		var j keyspace.Journal
@@ -289,10 +289,10 @@ func TestScanGuarantee(t *testing.T) {
 		for i := range passing {
 			put(ks, 0, name("go", i), "v", 0)
 		}
-		met := map[string]bool{}
+		seen := map[string]bool{}
 		serial := 0
 		for pos := uint64(0); pos < keyspace.ScanEnd; {
-			pos = ks.Scan(0, pos, rapid.IntRange(1, 400).Draw(rt, "count"), func(r data.Ref) { met[string(ks.Arena.Key(r))] = true })
+			pos = ks.Scan(0, pos, rapid.IntRange(1, 400).Draw(rt, "count"), func(r data.Ref) { seen[string(ks.Arena.Key(r))] = true })
 			for range rapid.IntRange(0, 300).Draw(rt, "changes") {
 				if serial++; rapid.Bool().Draw(rt, "add") {
 					put(ks, 0, name("new", serial), "v", 0)
@@ -306,7 +306,7 @@ func TestScanGuarantee(t *testing.T) {
 			}
 		}
 		for i := range lasting {
-			if !met[name("stay", i)] {
+			if !seen[name("stay", i)] {
 				rt.Fatalf("%s was never met", name("stay", i))
 			}
 		}
@@ -320,10 +320,10 @@ func TestScanOfPartOfTheSlots(t *testing.T) {
 	var k keyspace.Key
 	ks.KeyInSlot(&k, 0, first+count-1, []byte("last"))
 	ks.PutString(&k, 0, keyspace.Raw, 0, 0)
-	met := 0
-	next := ks.Scan(0, 0, 10, func(data.Ref) { met++ })
-	if met != 1 || next != uint64(first+count)<<data.ScanBits {
-		t.Errorf("met %d, next slot %d", met, next>>data.ScanBits)
+	visited := 0
+	next := ks.Scan(0, 0, 10, func(data.Ref) { visited++ })
+	if visited != 1 || next != uint64(first+count)<<data.ScanBits {
+		t.Errorf("met %d, next slot %d", visited, next>>data.ScanBits)
 	}
 }
 

@@ -9,18 +9,18 @@ import (
 )
 
 // TestNames: the queue is a list without duplicates, however it grows and shrinks.
-func TestNames(t *testing.T) {
+func TestNameQueue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var q nameQueue
 		var model []string
 		for range rapid.IntRange(1, 30).Draw(t, "rounds") {
 			for _, n := range rapid.SliceOfN(rapid.IntRange(0, 200), 0, 80).Draw(t, "added") {
 				name := strings.Repeat(string(rune('a'+n%20)), n/20)
-				there := slices.Contains(model, name)
-				if q.has([]byte(name)) != there || q.add([]byte(name)) == there {
-					t.Fatalf("%q is there: %v", name, there)
+				present := slices.Contains(model, name)
+				if q.has([]byte(name)) != present || q.add([]byte(name)) == present {
+					t.Fatalf("%q is there: %v", name, present)
 				}
-				if !there {
+				if !present {
 					model = append(model, name)
 				}
 			}

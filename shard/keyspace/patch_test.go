@@ -10,7 +10,7 @@ import (
 )
 
 // patched records the change of a small collection from old to new, and returns the record and a copy that has old.
-func patched(old, new []byte) (ops []byte, copied *Keyspace, k Key) {
+func recordPatch(old, new []byte) (ops []byte, copied *Keyspace, k Key) {
 	ks, copied := New(0, 1<<14, 1), New(0, 1<<14, 1)
 	defer ks.Close()
 	ks.Key(&k, 0, []byte("key"))
@@ -34,7 +34,7 @@ func TestPatch(t *testing.T) {
 			from := rapid.IntRange(0, len(new)).Draw(t, "from")
 			new = slices.Replace(new, from, rapid.IntRange(from, min(from+400, len(new))).Draw(t, "to"), text.Draw(t, "text")...)
 		}
-		ops, copied, k := patched(old, new)
+		ops, copied, k := recordPatch(old, new)
 		defer copied.Close()
 		if err := NewImport(copied, &Makers{}).Apply(ops); err != nil {
 			t.Fatal(err)
@@ -65,7 +65,7 @@ func TestPatchIsShort(t *testing.T) {
 		if rapid.Bool().Draw(t, "adds") {
 			list = slices.Insert(list, rapid.IntRange(0, len(list)).Draw(t, "added"), []byte("another|value"))
 		}
-		ops, copied, _ := patched(pack(elements), pack(list))
+		ops, copied, _ := recordPatch(pack(elements), pack(list))
 		if copied.Close(); len(ops) > 1024 {
 			t.Fatalf("%d bytes", len(ops))
 		}
@@ -73,9 +73,9 @@ func TestPatchIsShort(t *testing.T) {
 }
 
 // TestPatchOfAnotherValue: a patch is refused, and changes nothing, if it is damaged or is not of the value that is there.
-func TestPatchOfAnotherValue(t *testing.T) {
+func TestInvalidPatchIsRejected(t *testing.T) {
 	old := bytes.Repeat([]byte("0123456789"), 50)
-	ops, copied, k := patched(old, append([]byte("new"), old...))
+	ops, copied, k := recordPatch(old, append([]byte("new"), old...))
 	defer copied.Close()
 	for n := 1; n < len(ops); n++ {
 		if NewImport(copied, &Makers{}).Apply(ops[:n]) == nil {

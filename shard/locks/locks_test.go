@@ -50,7 +50,7 @@ func expectNothing(t *testing.T, l *Table) {
 	}
 }
 
-func TestQueueOfAKey(t *testing.T) {
+func TestQueueOrder(t *testing.T) {
 	var l Table
 	for _, what := range []string{"a free key", "one's own key"} {
 		if !l.Acquire(key("a"), 5) {
@@ -103,7 +103,7 @@ func TestAllKeys(t *testing.T) {
 	expect(t, "nobody is left", granted(&l), "")
 }
 
-func TestWaitersThatLeave(t *testing.T) {
+func TestCanceledWaiters(t *testing.T) {
 	var l Table
 	l.Acquire(key("a"), 1)
 	l.Acquire(all, 2)
@@ -162,7 +162,7 @@ func TestSharedKey(t *testing.T) {
 	expectNothing(t, &l)
 }
 
-func TestAlone(t *testing.T) {
+func TestUpgrade(t *testing.T) {
 	var l Table
 	for _, owner := range []uint64{3, 5, 7} {
 		l.AcquireShared(key("a"), owner)
@@ -188,7 +188,7 @@ func TestAlone(t *testing.T) {
 	expectNothing(t, &l)
 }
 
-func TestGivenToAYoungerOne(t *testing.T) {
+func TestForceAcquireByYoungerSaga(t *testing.T) {
 	var l Table
 	l.Acquire(key("a"), 1)
 	l.Acquire(key("a"), 2)
@@ -237,7 +237,7 @@ func TestRandom(t *testing.T) {
 				l.Release(owner)
 			}
 			granted(&l)
-			check(t, &l)
+			checkInvariants(t, &l)
 		}
 		for owner := uint64(1); owner <= 12; owner++ {
 			l.Release(owner)
@@ -249,13 +249,13 @@ func TestRandom(t *testing.T) {
 	}
 }
 
-func check(t *testing.T, l *Table) {
+func checkInvariants(t *testing.T, l *Table) {
 	t.Helper()
-	held, crowded := 0, 0
+	held, multiShared := 0, 0
 	for e := range l.keys.all() {
 		k := Key{Name: string(e.name), DB: e.db}
 		if len(e.sharers) > 1 {
-			crowded++
+			multiShared++
 		}
 		holders := e.holders(nil, 0)
 		held += len(holders)
@@ -276,8 +276,8 @@ func check(t *testing.T, l *Table) {
 			t.Fatalf("the first waiter of %q waits for nobody", k.Name)
 		}
 	}
-	if crowded != l.multiShared {
-		t.Fatalf("%d keys have several holders, %d are counted", crowded, l.multiShared)
+	if multiShared != l.multiShared {
+		t.Fatalf("%d keys have several holders, %d are counted", multiShared, l.multiShared)
 	}
 	if held != l.held {
 		t.Fatalf("%d keys are held, %d are counted", held, l.held)
@@ -320,7 +320,7 @@ func BenchmarkHot(b *testing.B) {
 	}
 }
 
-func TestExpel(t *testing.T) {
+func TestRemoveCommands(t *testing.T) {
 	var l Table
 	l.Acquire(key("a"), 5)
 	var ran []string

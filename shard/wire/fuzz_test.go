@@ -30,7 +30,7 @@ func FuzzParseRequest(f *testing.F) {
 	fuzzParser(f, "request")
 }
 
-func FuzzParseOrder(f *testing.F) {
+func FuzzParseSagaRequest(f *testing.F) {
 	table := newTable(f)
 	f.Add([]byte{})
 	for kind := engine.RequestRun; kind <= engine.RequestDecline; kind++ {
@@ -54,9 +54,9 @@ func FuzzParseOrder(f *testing.F) {
 	fuzzParser(f, "order")
 }
 
-func FuzzParseAnswer(f *testing.F) {
+func FuzzParseSagaResponse(f *testing.F) {
 	f.Add([]byte{})
-	for _, kind := range answers() {
+	for _, kind := range responseKinds() {
 		f.Add(wire.AppendSagaResponse(nil, &engine.SagaResponse{
 			Kind: kind, Saga: 1 << 40, Shard: 3, Attempt: 2, From: 3, Round: 1, Wrote: true, Errs: 1,
 			Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}, DB: 1, Key: []byte("k"), Position: 8,

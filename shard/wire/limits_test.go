@@ -51,20 +51,20 @@ func TestMalformedRequests(t *testing.T) {
 	} {
 		r := get(table)
 		change(r)
-		if _, err := requestAgain(wire.AppendRequest(nil, r), table); !errors.Is(err, wire.ErrMalformed) {
+		if _, err := reencodeRequest(wire.AppendRequest(nil, r), table); !errors.Is(err, wire.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := requestAgain(wire.AppendRequest(nil, get(table)), table); err != nil {
+	if _, err := reencodeRequest(wire.AppendRequest(nil, get(table)), table); err != nil {
 		t.Errorf("as it was: %v", err)
 	}
 	unknown := append(varints(command.MaxNumber), wire.AppendRequest(nil, get(table))[1:]...)
-	if _, err := requestAgain(unknown, table); !errors.Is(err, wire.ErrMalformed) {
+	if _, err := reencodeRequest(unknown, table); !errors.Is(err, wire.ErrMalformed) {
 		t.Errorf("a command that is none: %v", err)
 	}
 }
 
-func TestMalformedOrders(t *testing.T) {
+func TestMalformedSagaRequests(t *testing.T) {
 	table := newTable(t)
 	args := [][]byte{[]byte("GET"), []byte("key")}
 	for name, change := range map[string]func(*engine.SagaRequest, *engine.Work){
@@ -103,14 +103,14 @@ func TestMalformedOrders(t *testing.T) {
 			Work: []engine.Work{{Epoch: 1, Steps: []engine.SagaStep{{Cmd: table.Lookup([]byte("get")), Key: 1, Args: args}}}},
 		}
 		change(o, &o.Work[0])
-		_, err := orderAgain(wire.AppendSagaRequest(nil, o), table)
+		_, err := reencodeSagaRequest(wire.AppendSagaRequest(nil, o), table)
 		if wrong := name != ""; errors.Is(err, wire.ErrMalformed) != wrong || (err != nil) != wrong {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-func TestMalformedAnswers(t *testing.T) {
+func TestMalformedSagaResponses(t *testing.T) {
 	for name, a := range map[string]*engine.SagaResponse{
 		"lost, as no shard says":        {Kind: engine.ResponseLost},
 		"unreachable, as no shard says": {Kind: engine.ResponseUnreachable},
@@ -120,7 +120,7 @@ func TestMalformedAnswers(t *testing.T) {
 		"ends that go back":             {Kind: engine.ResponseRan, Out: []byte("+OK\r\n"), Ends: []int{5, 4}},
 		"a database that is none":       {Kind: engine.ResponseKeyOffered, DB: 16},
 	} {
-		if _, err := answerAgain(wire.AppendSagaResponse(nil, a)); !errors.Is(err, wire.ErrMalformed) {
+		if _, err := reencodeSagaResponse(wire.AppendSagaResponse(nil, a)); !errors.Is(err, wire.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -128,38 +128,38 @@ func TestMalformedAnswers(t *testing.T) {
 
 // factor is how much memory parsing may take for each byte of input: an empty word
 // takes one byte of it and a slice's three words, twice while the list grows.
-const factor = 64
+const maxAllocFactor = 64
 
 // A count is believed only as far as what is counted is there: a few bytes that
 // announce much take no memory, and many bytes take a multiple of their own.
-func TestMemoryFollowsTheInput(t *testing.T) {
+func TestAllocationIsBoundedByInput(t *testing.T) {
 	table := newTable(t)
 	getID, head := uint64(table.Lookup([]byte("get")).Number), []byte{0, 2}
 	request := append(append(varints(getID), head...), varints(3, uint64(slot.Of([]byte("key"))))...)
 	run := varints(uint64(engine.RequestRun), 5, 1, 0, 1, 2, 0, 0)
 	work := append(run, 0, 1, 3, 1) // nobody is to prepare; on one shard, under its first epoch
 	ran := varints(uint64(engine.ResponseRan), 5, 1, 1, 1, 0, 0, 0)
-	request1 := func(b []byte) error { _, err := requestAgain(b, table); return err }
-	order1 := func(b []byte) error { _, err := orderAgain(b, table); return err }
-	answer1 := func(b []byte) error { _, err := answerAgain(b); return err }
+	parseRequest := func(b []byte) error { _, err := reencodeRequest(b, table); return err }
+	parseSagaRequest := func(b []byte) error { _, err := reencodeSagaRequest(b, table); return err }
+	parseSagaResponse := func(b []byte) error { _, err := reencodeSagaResponse(b); return err }
 	for name, c := range map[string]struct {
 		head  []byte
 		parse func([]byte) error
 	}{
-		"words": {request, request1}, "processes": {run, order1}, "work": {append(run, 0), order1},
-		"locks": {work, order1}, "steps": {append(work[:len(work):len(work)], 0), order1}, "ends": {ran, answer1},
+		"words": {request, parseRequest}, "processes": {run, parseSagaRequest}, "work": {append(run, 0), parseSagaRequest},
+		"locks": {work, parseSagaRequest}, "steps": {append(work[:len(work):len(work)], 0), parseSagaRequest}, "ends": {ran, parseSagaResponse},
 	} {
 		for _, count := range []uint64{1, 100, 1 << 20, 1 << 31, 1 << 40, math.MaxUint64} {
-			for _, there := range []int{0, 7, 1 << 16} {
+			for _, available := range []int{0, 7, 1 << 16} {
 				in := append(append([]byte(nil), c.head...), varints(count)...)
-				in = append(in, make([]byte, there)...)
+				in = append(in, make([]byte, available)...)
 				took := allocated(func() {
 					if err := c.parse(in); err != nil && !errors.Is(err, wire.ErrMalformed) {
 						t.Errorf("%s: %v", name, err)
 					}
 				})
-				if most := uint64(factor*len(in)) + 4096; took > most {
-					t.Errorf("%s, %d announced, %d bytes there: took %d bytes", name, count, there, took)
+				if most := uint64(maxAllocFactor*len(in)) + 4096; took > most {
+					t.Errorf("%s, %d announced, %d bytes there: took %d bytes", name, count, available, took)
 				}
 			}
 		}
@@ -201,9 +201,9 @@ func TestRandomBytes(t *testing.T) {
 
 func parsers(table *command.Table) map[string]func([]byte) ([]byte, error) {
 	return map[string]func([]byte) ([]byte, error){
-		"request": func(b []byte) ([]byte, error) { return requestAgain(b, table) },
-		"order":   func(b []byte) ([]byte, error) { return orderAgain(b, table) },
-		"answer":  answerAgain,
+		"request": func(b []byte) ([]byte, error) { return reencodeRequest(b, table) },
+		"order":   func(b []byte) ([]byte, error) { return reencodeSagaRequest(b, table) },
+		"answer":  reencodeSagaResponse,
 	}
 }
 
@@ -222,7 +222,7 @@ func TestRequestsAllocateNothing(t *testing.T) {
 	}
 }
 
-func TestOrdersAndAnswersAllocateNothing(t *testing.T) {
+func TestSagaMessagesAllocateNothing(t *testing.T) {
 	table := newTable(t)
 	o := &engine.SagaRequest{
 		Kind: engine.RequestRun, Saga: 1 << 40, Attempt: 1, Round: 1, Proto: 2, Participants: []topology.IncarnationID{1, 2},
@@ -232,17 +232,17 @@ func TestOrdersAndAnswersAllocateNothing(t *testing.T) {
 		}}},
 	}
 	a := &engine.SagaResponse{Kind: engine.ResponseRan, Saga: 1 << 40, Attempt: 1, From: 3, Round: 1, Out: []byte("+OK\r\n:1\r\n"), Ends: []int{5, 9}}
-	var orders wire.SagaRequestParser
-	var answer engine.SagaResponse
+	var parser wire.SagaRequestParser
+	var response engine.SagaResponse
 	var buf []byte
 	if n := testing.AllocsPerRun(100, func() {
 		buf = wire.AppendSagaRequest(buf[:0], o)
-		if _, err := orders.Parse(buf, table); err != nil {
+		if _, err := parser.Parse(buf, table); err != nil {
 			t.Fatal(err)
 		}
-		orders.Release()
+		parser.Release()
 		buf = wire.AppendSagaResponse(buf[:0], a)
-		if err := wire.ParseSagaResponseInto(&answer, buf, shards); err != nil {
+		if err := wire.ParseSagaResponseInto(&response, buf, shards); err != nil {
 			t.Fatal(err)
 		}
 	}); n != 0 {

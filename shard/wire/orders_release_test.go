@@ -7,7 +7,7 @@ import (
 )
 
 // The memory of a large order is not kept, nor what the words of any name.
-func TestOrdersRelease(t *testing.T) {
+func TestParserRelease(t *testing.T) {
 	var r SagaRequestParser
 	r.locks = make([]engine.Lock, maxReusedItems+1)
 	r.Release()

@@ -31,7 +31,7 @@ func newTable(t testing.TB) *command.Table {
 }
 
 // words draws the words of a command that has its key at position key.
-func words(t *rapid.T, info *command.Info) [][]byte {
+func drawArgs(t *rapid.T, info *command.Info) [][]byte {
 	least := max(info.Arity, -info.Arity, info.KeyPos+1)
 	most := least
 	if info.Arity < 0 {
@@ -64,7 +64,7 @@ func drawRequest(t *rapid.T, table *command.Table) *wire.Request {
 	r := &wire.Request{
 		Cmd: info, DB: rapid.IntRange(0, keyspace.Databases-1).Draw(t, "db"),
 		Proto: rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto"), Epoch: rapid.Uint64Min(1).Draw(t, "epoch"),
-		Args: words(t, info),
+		Args: drawArgs(t, info),
 	}
 	r.Slot = slot.Of(r.Args[info.KeyPos])
 	return r
@@ -86,7 +86,7 @@ func drawStep(t *rapid.T, table *command.Table) (s engine.SagaStep) {
 		return s
 	}
 	s.Cmd = commandOf(t, table, step)
-	s.Key, s.Args = s.Cmd.KeyPos, words(t, s.Cmd)
+	s.Key, s.Args = s.Cmd.KeyPos, drawArgs(t, s.Cmd)
 	if s.Key > 0 && s.Cmd.Flags&command.ReadOnly != 0 && rapid.Bool().Draw(t, "each") {
 		s.Each = []byte{}
 		for range rapid.IntRange(0, 3).Draw(t, "keys") {
@@ -96,7 +96,7 @@ func drawStep(t *rapid.T, table *command.Table) (s engine.SagaStep) {
 	return s
 }
 
-func drawOrder(t *rapid.T, table *command.Table) *engine.SagaRequest {
+func drawSagaRequest(t *rapid.T, table *command.Table) *engine.SagaRequest {
 	o := &engine.SagaRequest{
 		Kind: engine.RequestKind(rapid.IntRange(0, int(engine.RequestDecline)).Draw(t, "kind")),
 		Saga: engine.SagaID(rapid.Uint64Min(1).Draw(t, "saga")), Era: rapid.Uint32().Draw(t, "era"),
@@ -109,7 +109,7 @@ func drawOrder(t *rapid.T, table *command.Table) *engine.SagaRequest {
 		o.Round, o.Proto = rapid.Uint32Min(1).Draw(t, "round"), rapid.SampledFrom([]uint8{2, 3}).Draw(t, "proto")
 		o.DiscardReplies = rapid.Bool().Draw(t, "mute")
 		for range rapid.IntRange(0, 3).Draw(t, "prepare") {
-			o.Participants = append(o.Participants, drawProcess(t))
+			o.Participants = append(o.Participants, drawIncarnation(t))
 		}
 		o.ReadOnly = rapid.Bool().Draw(t, "shares")
 		drawWork(t, table, o)
@@ -120,12 +120,12 @@ func drawOrder(t *rapid.T, table *command.Table) *engine.SagaRequest {
 	case engine.RequestAbort:
 		o.NoResponse, o.WillRetry = rapid.Bool().Draw(t, "quiet"), rapid.Bool().Draw(t, "again")
 	case engine.RequestQueryVote, engine.RequestVoteYes, engine.RequestVoteNo:
-		o.From = drawProcess(t)
+		o.From = drawIncarnation(t)
 	}
 	return o
 }
 
-func drawProcess(t *rapid.T) topology.IncarnationID {
+func drawIncarnation(t *rapid.T) topology.IncarnationID {
 	return topology.IncarnationID(rapid.IntRange(0, topology.MaxIncarnationID).Draw(t, "process"))
 }
 
@@ -153,17 +153,17 @@ func drawWork(t *rapid.T, table *command.Table, o *engine.SagaRequest) {
 }
 
 // answers are the kinds that a shard gives.
-func answers() (kinds []engine.ResponseKind) {
+func responseKinds() (kinds []engine.ResponseKind) {
 	for k := engine.ResponseRan; k <= engine.ResponseInDoubt; k++ {
 		kinds = append(kinds, k)
 	}
 	return kinds
 }
 
-func drawAnswer(t *rapid.T) *engine.SagaResponse {
+func drawSagaResponse(t *rapid.T) *engine.SagaResponse {
 	a := &engine.SagaResponse{
-		Kind: rapid.SampledFrom(answers()).Draw(t, "kind"), Saga: engine.SagaID(rapid.Uint64().Draw(t, "saga")),
-		Attempt: rapid.Uint64().Draw(t, "attempt"), From: drawProcess(t),
+		Kind: rapid.SampledFrom(responseKinds()).Draw(t, "kind"), Saga: engine.SagaID(rapid.Uint64().Draw(t, "saga")),
+		Attempt: rapid.Uint64().Draw(t, "attempt"), From: drawIncarnation(t),
 	}
 	switch a.Kind {
 	case engine.ResponseRan:
@@ -186,7 +186,7 @@ func drawAnswer(t *rapid.T) *engine.SagaResponse {
 	return a
 }
 
-func TestRequestsComeBack(t *testing.T) {
+func TestRequestRoundTrip(t *testing.T) {
 	table := newTable(t)
 	var got wire.Request // used again and again, as streams do
 	rapid.Check(t, func(t *rapid.T) {
@@ -204,16 +204,16 @@ func TestRequestsComeBack(t *testing.T) {
 	})
 }
 
-func TestOrdersComeBack(t *testing.T) {
+func TestSagaRequestRoundTrip(t *testing.T) {
 	table := newTable(t)
 	var again wire.SagaRequestParser // has what the last one left
 	rapid.Check(t, func(t *rapid.T) {
-		want := drawOrder(t, table)
+		want := drawSagaRequest(t, table)
 		got, err := wire.ParseSagaRequest(wire.AppendSagaRequest(nil, want), table)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !reflect.DeepEqual(plain(got), plain(want)) {
+		if !reflect.DeepEqual(normalize(got), normalize(want)) {
 			t.Fatalf("got %+v, want %+v", got, want)
 		}
 		if got, err = again.Parse(wire.AppendSagaRequest(nil, want), table); err != nil {
@@ -229,7 +229,7 @@ func TestOrdersComeBack(t *testing.T) {
 }
 
 // plain makes lists of an order nil that are empty.
-func plain(o *engine.SagaRequest) *engine.SagaRequest {
+func normalize(o *engine.SagaRequest) *engine.SagaRequest {
 	if len(o.Participants) == 0 {
 		o.Participants = nil
 	}
@@ -248,9 +248,9 @@ func plain(o *engine.SagaRequest) *engine.SagaRequest {
 	return o
 }
 
-func TestAnswersComeBack(t *testing.T) {
+func TestSagaResponseRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := drawAnswer(t)
+		want := drawSagaResponse(t)
 		got, err := wire.ParseSagaResponse(wire.AppendSagaResponse(nil, want), shards)
 		if err != nil {
 			t.Fatal(err)
@@ -263,7 +263,7 @@ func TestAnswersComeBack(t *testing.T) {
 
 // Whatever is cut, or has something behind it, is malformed; bytes that are turned
 // over are malformed or mean something that can be sent on. Nothing panics.
-func TestCutsAndChanges(t *testing.T) {
+func TestTruncatedAndCorruptInput(t *testing.T) {
 	table := newTable(t)
 	for name, c := range map[string]struct {
 		draw  func(t *rapid.T) []byte
@@ -271,13 +271,13 @@ func TestCutsAndChanges(t *testing.T) {
 	}{
 		"request": {
 			func(t *rapid.T) []byte { return wire.AppendRequest(nil, drawRequest(t, table)) },
-			func(b []byte) ([]byte, error) { return requestAgain(b, table) },
+			func(b []byte) ([]byte, error) { return reencodeRequest(b, table) },
 		},
 		"order": {
-			func(t *rapid.T) []byte { return wire.AppendSagaRequest(nil, drawOrder(t, table)) },
-			func(b []byte) ([]byte, error) { return orderAgain(b, table) },
+			func(t *rapid.T) []byte { return wire.AppendSagaRequest(nil, drawSagaRequest(t, table)) },
+			func(b []byte) ([]byte, error) { return reencodeSagaRequest(b, table) },
 		},
-		"answer": {func(t *rapid.T) []byte { return wire.AppendSagaResponse(nil, drawAnswer(t)) }, answerAgain},
+		"answer": {func(t *rapid.T) []byte { return wire.AppendSagaResponse(nil, drawSagaResponse(t)) }, reencodeSagaResponse},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
@@ -308,7 +308,7 @@ func stable(t interface{ Fatalf(string, ...any) }, parse func([]byte) ([]byte, e
 	}
 }
 
-func requestAgain(b []byte, table *command.Table) ([]byte, error) {
+func reencodeRequest(b []byte, table *command.Table) ([]byte, error) {
 	var r wire.Request
 	if err := wire.ParseRequest(b, table, &r); err != nil {
 		return nil, err
@@ -316,7 +316,7 @@ func requestAgain(b []byte, table *command.Table) ([]byte, error) {
 	return wire.AppendRequest(nil, &r), nil
 }
 
-func orderAgain(b []byte, table *command.Table) ([]byte, error) {
+func reencodeSagaRequest(b []byte, table *command.Table) ([]byte, error) {
 	o, err := wire.ParseSagaRequest(b, table)
 	if err != nil {
 		return nil, err
@@ -324,7 +324,7 @@ func orderAgain(b []byte, table *command.Table) ([]byte, error) {
 	return wire.AppendSagaRequest(nil, o), nil
 }
 
-func answerAgain(b []byte) ([]byte, error) {
+func reencodeSagaResponse(b []byte) ([]byte, error) {
 	a, err := wire.ParseSagaResponse(b, shards)
 	if err != nil {
 		return nil, err

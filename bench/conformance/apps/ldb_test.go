@@ -32,7 +32,7 @@ var debugSessions = []string{
 }
 
 func connect(t *testing.T, port string) *client.Conn {
-	c, err := client.Dial("127.0.0.1:"+port, patience)
+	c, err := client.Dial("127.0.0.1:"+port, waitTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,8 +41,8 @@ func connect(t *testing.T, port string) *client.Conn {
 }
 
 // say returns the reply to a command, or how the connection has failed.
-func say(c *client.Conn, words ...string) string {
-	v, err := c.Do(patience, words...)
+func sendCommand(c *client.Conn, args ...string) string {
+	v, err := c.Do(waitTimeout, args...)
 	if err != nil {
 		return err.Error()
 	}
@@ -50,33 +50,33 @@ func say(c *client.Conn, words ...string) string {
 }
 
 // debug returns the transcript of a session, and what is left of it.
-func debug(t *testing.T, port, mode, session string) string {
+func runDebugSession(t *testing.T, port, mode, session string) string {
 	c, other := connect(t, port), connect(t, port)
-	said := say(other, "FLUSHALL") + say(c, "SCRIPT", "DEBUG", mode) + say(c, "EVALSHA", strings.Repeat("0", 40), "0") +
-		say(c, "EVAL", debuggedScript, "1", "a", "5")
+	transcript := sendCommand(other, "FLUSHALL") + sendCommand(c, "SCRIPT", "DEBUG", mode) + sendCommand(c, "EVALSHA", strings.Repeat("0", 40), "0") +
+		sendCommand(c, "EVAL", debuggedScript, "1", "a", "5")
 	for command := range strings.SplitSeq(session, ";") {
-		said += "> " + command + "\n" + say(c, strings.Fields(command)...)
+		transcript += "> " + command + "\n" + sendCommand(c, strings.Fields(command)...)
 		if mode == "YES" { // nobody waits for the session, or sees it
-			said += say(other, "EXISTS", "a", "b", "c", "d", "e", "h")
+			transcript += sendCommand(other, "EXISTS", "a", "b", "c", "d", "e", "h")
 		}
 	}
 	for range 2 { // the script's reply, and the end of the connection
-		v, err := c.Read(patience)
+		v, err := c.Read(waitTimeout)
 		if err != nil {
 			break
 		}
-		said += v.Format() + "\n"
+		transcript += v.Format() + "\n"
 	}
-	return said + say(other, "MGET", "a", "b", "c", "d", "e")
+	return transcript + sendCommand(other, "MGET", "a", "b", "c", "d", "e")
 }
 
 func TestDebugger(t *testing.T) {
 	t.Parallel()
-	redis, troupe := servers(t)
+	redis, troupe := startServers(t)
 	for _, mode := range []string{"YES", "SYNC"} {
 		for _, session := range debugSessions {
-			if theirs, ours := debug(t, redis, mode, session), debug(t, troupe, mode, session); ours != theirs {
-				t.Errorf("%s %s: Troupe says\n%s\nredis-server says\n%s", mode, session, ours, theirs)
+			if want, got := runDebugSession(t, redis, mode, session), runDebugSession(t, troupe, mode, session); got != want {
+				t.Errorf("%s %s: Troupe says\n%s\nredis-server says\n%s", mode, session, got, want)
 			}
 		}
 	}
@@ -94,13 +94,13 @@ func TestDebugger(t *testing.T) {
 	t.Run("a client that goes leaves nothing", func(t *testing.T) {
 		for _, last := range []string{"redis.breakpoint() return 1", "while true do end"} {
 			c := connect(t, troupe)
-			say(c, "SCRIPT", "DEBUG", "SYNC")
-			say(c, "EVAL", "redis.call('MSET', 'x', 1, 'y', 1, 'z', 1) "+last, "0")
-			if got := say(c, "c"); !strings.Contains(got, "Stopped at 1") {
+			sendCommand(c, "SCRIPT", "DEBUG", "SYNC")
+			sendCommand(c, "EVAL", "redis.call('MSET', 'x', 1, 'y', 1, 'z', 1) "+last, "0")
+			if got := sendCommand(c, "c"); !strings.Contains(got, "Stopped at 1") {
 				t.Error(got)
 			}
 			c.Close()
-			if got := say(connect(t, troupe), "DEL", "x", "y", "z"); got != ":0\n" {
+			if got := sendCommand(connect(t, troupe), "DEL", "x", "y", "z"); got != ":0\n" {
 				t.Error(got)
 			}
 		}

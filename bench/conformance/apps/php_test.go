@@ -23,7 +23,7 @@ func TestPHPRedis(t *testing.T) {
 		}
 		return string(out)
 	}
-	redis, troupe := servers(t)
+	redis, troupe := startServers(t)
 	if got, want := run(troupe), run(redis); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	nodes    = 3
-	patience = 2 * time.Minute
+	nodes       = 3
+	waitTimeout = 2 * time.Minute
 )
 
 // servers starts a redis-server and a cluster, and returns the port of the one and that of a node of the other.
-func servers(t *testing.T) (redis, troupe string) {
+func startServers(t *testing.T) (redis, troupe string) {
 	redis = target.StartRedis(t, "--enable-debug-command", "yes").Addr
 	gossip, err := freeport.Find(nodes)
 	if err != nil {
@@ -35,7 +35,7 @@ func servers(t *testing.T) (redis, troupe string) {
 		t.Cleanup(node.Kill) // it need not hand its keys over
 		troupe = node.Addr
 	}
-	for end := time.Now().Add(patience); !settled(troupe); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !clusterReady(troupe); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the nodes do not share the shards")
 		}
@@ -44,14 +44,14 @@ func servers(t *testing.T) (redis, troupe string) {
 }
 
 // settled tells whether all nodes have their shards and a copy.
-func settled(addr string) bool {
-	c, err := client.Dial(addr, patience)
+func clusterReady(addr string) bool {
+	c, err := client.Dial(addr, waitTimeout)
 	if err != nil {
 		return false
 	}
 	defer c.Close()
 	var st session.ClusterStatus
-	v, _ := c.Do(patience, "TROUPE", "STATUS")
+	v, _ := c.Do(waitTimeout, "TROUPE", "STATUS")
 	return json.Unmarshal(v.Text, &st) == nil && len(st.Nodes) == nodes && len(st.Moves) == 0 &&
 		!slices.ContainsFunc(st.Nodes, func(n session.NodeStatus) bool { return n.Shards < len(st.Shards)/nodes || len(n.InSync) == 0 })
 }

@@ -17,7 +17,7 @@ import (
 var suites = flag.Bool("suites", false, "run the test suites of asynq and go-redis, which takes some minutes")
 
 // attempts is how often a test of a suite may run. Many sleep for a fixed time, and fail on a busy machine with any server.
-const attempts = 3
+const maxAttempts = 3
 
 // results has the tests of a suite by name, each with why it has failed, or "".
 type results map[string]string
@@ -27,27 +27,27 @@ type suite func(port string, names []string) results
 
 // compare wants each test that passes with redis-server to pass with Troupe, but for those that are known to differ. At
 // least least must pass.
-func compare(t *testing.T, run suite, least int, differ map[string]string) {
-	redis, troupe := servers(t)
-	var theirs results
-	var both sync.WaitGroup
-	both.Go(func() { theirs = run(redis, nil) })
-	ours := run(troupe, nil)
-	both.Wait()
+func compareSuite(t *testing.T, run suite, minPassing int, knownDifferences map[string]string) {
+	redis, troupe := startServers(t)
+	var redisResults results
+	var wg sync.WaitGroup
+	wg.Go(func() { redisResults = run(redis, nil) })
+	troupeResults := run(troupe, nil)
+	wg.Wait()
 	missing := func() []string {
-		have := ours.passed()
-		return slices.DeleteFunc(theirs.passed(), func(name string) bool { return slices.Contains(have, name) || differ[name] != "" })
+		passed := troupeResults.passed()
+		return slices.DeleteFunc(redisResults.passed(), func(name string) bool { return slices.Contains(passed, name) || knownDifferences[name] != "" })
 	}
-	for n := 1; n < attempts && len(missing()) > 0; n++ {
+	for n := 1; n < maxAttempts && len(missing()) > 0; n++ {
 		t.Logf("once more: %q", missing())
-		maps.Copy(ours, run(troupe, missing()))
+		maps.Copy(troupeResults, run(troupe, missing()))
 	}
 	for _, name := range missing() {
-		t.Errorf("%s: %s", name, ours[name])
+		t.Errorf("%s: %s", name, troupeResults[name])
 	}
-	t.Logf("of %d tests Troupe passes %d, redis-server %d", len(theirs), len(ours.passed()), len(theirs.passed()))
-	if len(theirs.passed()) < least {
-		t.Errorf("the suite does not work with redis-server: %q", theirs)
+	t.Logf("of %d tests Troupe passes %d, redis-server %d", len(redisResults), len(troupeResults.passed()), len(redisResults.passed()))
+	if len(redisResults.passed()) < minPassing {
+		t.Errorf("the suite does not work with redis-server: %q", redisResults)
 	}
 }
 
@@ -71,35 +71,35 @@ func goTool(t *testing.T, dir string, args ...string) []byte {
 }
 
 // fetch returns a folder with a copy of a module.
-func fetch(t *testing.T, module string) string {
+func fetchModule(t *testing.T, module string) string {
 	if t.Parallel(); !*suites {
 		t.Skip("-suites runs it")
 	}
-	var about struct{ Dir string }
+	var info struct{ Dir string }
 	dir := t.TempDir()
-	if err := json.Unmarshal(goTool(t, dir, "mod", "download", "-json", module), &about); err != nil {
+	if err := json.Unmarshal(goTool(t, dir, "mod", "download", "-json", module), &info); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.CopyFS(dir, os.DirFS(about.Dir)); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(info.Dir)); err != nil {
 		t.Fatal(err)
 	}
 	return dir
 }
 
 // verdict finds a test in the output of go test -v: what it has printed, whether it has passed, and its name.
-var verdict = regexp.MustCompile(`(?ms)^=== RUN(.*?)^--- (PASS|FAIL): (\S+)`)
+var testResultPattern = regexp.MustCompile(`(?ms)^=== RUN(.*?)^--- (PASS|FAIL): (\S+)`)
 
 // TestAsynq runs the two packages of asynq that use Redis. They use different databases.
 func TestAsynq(t *testing.T) {
-	dir := fetch(t, "github.com/hibiken/asynq@v0.25.1")
+	dir := fetchModule(t, "github.com/hibiken/asynq@v0.25.1")
 	goTool(t, dir, "test", "-vet=off", "-c", "-o", dir, ".", "./internal/rdb")
-	compare(t, func(port string, names []string) results {
+	compareSuite(t, func(port string, names []string) results {
 		all := results{}
 		for _, pkg := range []string{"asynq", "rdb"} {
 			// The name of a test of the other package keeps its prefix, and matches none.
 			only := strings.ReplaceAll(anyOf(names), pkg+" ", "^")
 			out, _ := exec.CommandContext(t.Context(), filepath.Join(dir, pkg+".test"), "-test.v", "-test.run", only, "-redis_addr", "127.0.0.1:"+port).CombinedOutput()
-			for _, m := range verdict.FindAllStringSubmatch(string(out), -1) {
+			for _, m := range testResultPattern.FindAllStringSubmatch(string(out), -1) {
 				all[pkg+" "+m[3]] = map[string]string{"FAIL": m[1]}[m[2]]
 			}
 		}
@@ -111,16 +111,16 @@ func TestAsynq(t *testing.T) {
 const goRedisSpecs = `^go-redis (ACL|AutoPipeline|BitCount|Client |Client-side|Cmd|Commands|Conn |Hook|NewScript|pipelining|pool|PubSub|Raw|ScanIterator|Tx)`
 
 // goRedisDiffers are the tests that do not pass, and why.
-var goRedisDiffers = map[string]string{
+var goRedisKnownDifferences = map[string]string{
 	"Commands debugging should DebugObject": "serializedlength is not the length that a value has in an RDB file",
 	"Commands server should Wait":           "it expects no replica, and keys have a copy",
 }
 
 func TestGoRedis(t *testing.T) {
-	dir := fetch(t, "github.com/redis/go-redis/v9@v9.23.0")
-	freePorts(t, dir)
+	dir := fetchModule(t, "github.com/redis/go-redis/v9@v9.23.0")
+	patchPorts(t, dir)
 	goTool(t, dir, "test", "-vet=off", "-c", "-o", "suite", ".")
-	compare(t, func(port string, names []string) results {
+	compareSuite(t, func(port string, names []string) results {
 		focus, file := goRedisSpecs, filepath.Join(t.TempDir(), "report.json")
 		if names != nil {
 			focus = "^go-redis " + anyOf(names)
@@ -133,12 +133,12 @@ func TestGoRedis(t *testing.T) {
 			t.Errorf("%v\n%s", err, out)
 		}
 		return all
-	}, 500, goRedisDiffers)
+	}, 500, goRedisKnownDifferences)
 }
 
 // freePorts makes the tests of go-redis take their port from the environment. They have 6379 written in many places, and
 // would empty a server that runs there.
-func freePorts(t *testing.T, dir string) {
+func patchPorts(t *testing.T, dir string) {
 	ports := strings.NewReplacer(`redisStackPort = "6379"`, `redisStackPort = os.Getenv("REDIS_PORT")`, `:6379"`, `:1"`)
 	option := regexp.MustCompile(`(Addr: +"[\w.]*):6379"`)
 	names, _ := filepath.Glob(filepath.Join(dir, "*_test.go"))

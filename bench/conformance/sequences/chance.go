@@ -9,61 +9,61 @@ import (
 )
 
 // An audit compares what two servers make of a command whose reply is each one's own. It answers what is wrong, or "".
-type audit func(redis, troupe asker, words []string) string
+type checker func(redis, troupe requester, args []string) string
 
 // asker sends a command and reads its reply.
-type asker func(words ...string) client.Value
+type requester func(args ...string) client.Value
 
 // auditOf finds the audit of a command, nil if its replies can be compared. Such a command is sent alone, as others follow
 // from its reply.
-func auditOf(words []string) audit {
-	switch nameOf(words) {
+func checkerFor(args []string) checker {
+	switch commandName(args) {
 	case "spop":
-		return auditPop
+		return checkPop
 	case "srandmember", "hrandfield", "zrandmember":
-		return auditRandom
+		return checkRandomMembers
 	case "randomkey":
-		return auditRandomKey
+		return checkRandomKey
 	case "scan", "sscan", "hscan", "zscan":
-		return auditScan
+		return checkScan
 	case "dump":
-		return auditDump
+		return checkDump
 	}
 	return nil
 }
 
-func alone(words []string) bool { return auditOf(words) != nil }
+func isNondeterministic(args []string) bool { return checkerFor(args) != nil }
 
 // both is what a difference between two replies is called.
-func both(want, got client.Value) string {
+func formatDiff(want, got client.Value) string {
 	return "redis-server:\n" + want.Format() + "\ntroupe:\n" + got.Format()
 }
 
 // alike tells whether two replies are equal but for what their scalars say. An error is its text.
-func alike(a, b client.Value) bool {
+func sameShape(a, b client.Value) bool {
 	if a.Kind == client.Error || b.Kind == client.Error {
 		return equal(a, b)
 	}
-	return a.Kind == b.Kind && a.Nil == b.Nil && slices.EqualFunc(a.Elems, b.Elems, alike)
+	return a.Kind == b.Kind && a.Nil == b.Nil && slices.EqualFunc(a.Elems, b.Elems, sameShape)
 }
 
 // contents are the elements of a collection, with what belongs to each.
-func contents(ask asker, key string) map[string]string {
+func contents(request requester, key string) map[string]string {
 	var all client.Value
 	width := 2
-	switch string(ask("TYPE", key).Text) {
+	switch string(request("TYPE", key).Text) {
 	case "set":
-		all, width = ask("SMEMBERS", key), 1
+		all, width = request("SMEMBERS", key), 1
 	case "hash":
-		all = ask("HGETALL", key)
+		all = request("HGETALL", key)
 	case "zset":
-		all = ask("ZRANGE", key, "0", "-1", "WITHSCORES")
+		all = request("ZRANGE", key, "0", "-1", "WITHSCORES")
 	}
-	return pairs(all, width)
+	return parsePairs(all, width)
 }
 
 // pairs reads elements that come flat or, as RESP3 has them, in pairs.
-func pairs(v client.Value, width int) map[string]string {
+func parsePairs(v client.Value, width int) map[string]string {
 	out := map[string]string{}
 	for i := 0; i < len(v.Elems); i += width {
 		switch e := v.Elems[i]; {
@@ -80,10 +80,10 @@ func pairs(v client.Value, width int) map[string]string {
 }
 
 // auditRandom: as many as Redis would answer, all of them of the collection, and none twice unless that was asked for.
-func auditRandom(redis, troupe asker, words []string) string {
-	want, got := redis(words...), troupe(words...)
-	if !alike(want, got) {
-		return both(want, got)
+func checkRandomMembers(redis, troupe requester, args []string) string {
+	want, got := redis(args...), troupe(args...)
+	if !sameShape(want, got) {
+		return formatDiff(want, got)
 	}
 	if got.Kind == client.Error || got.Nil || got.Kind == client.Null {
 		return ""
@@ -92,45 +92,45 @@ func auditRandom(redis, troupe asker, words []string) string {
 		got = client.Value{Kind: client.Array, Elems: []client.Value{got}}
 	}
 	width := 1
-	if len(words) > 3 && len(got.Elems) > 0 && !got.Elems[0].IsAggregate() {
+	if len(args) > 3 && len(got.Elems) > 0 && !got.Elems[0].IsAggregate() {
 		width = 2
 	}
-	has, said := contents(troupe, words[1]), pairs(got, width)
-	for e, value := range said {
-		if known, ok := has[e]; !ok || value != "" && value != known {
-			return fmt.Sprintf("troupe: %q is none of %s's: %q", e, words[1], has)
+	members, returned := contents(troupe, args[1]), parsePairs(got, width)
+	for e, value := range returned {
+		if known, ok := members[e]; !ok || value != "" && value != known {
+			return fmt.Sprintf("troupe: %q is none of %s's: %q", e, args[1], members)
 		}
 	}
-	if len(words) > 2 && words[2][0] != '-' && len(said) != len(got.Elems)/width {
+	if len(args) > 2 && args[2][0] != '-' && len(returned) != len(got.Elems)/width {
 		return "troupe: an element twice: " + got.Format()
 	}
 	return ""
 }
 
 // auditPop: what was popped was there, and is gone. Then Troupe's set is made what Redis's is.
-func auditPop(redis, troupe asker, words []string) string {
-	if len(words) < 2 {
-		return auditRandom(redis, troupe, words)
+func checkPop(redis, troupe requester, args []string) string {
+	if len(args) < 2 {
+		return checkRandomMembers(redis, troupe, args)
 	}
-	key := words[1]
+	key := args[1]
 	before := contents(troupe, key)
-	want, got := redis(words...), troupe(words...)
-	if !alike(want, got) {
-		return both(want, got)
+	want, got := redis(args...), troupe(args...)
+	if !sameShape(want, got) {
+		return formatDiff(want, got)
 	}
 	if got.Kind == client.Error {
 		return ""
 	}
-	popped := pairs(got, 1)
+	popped := parsePairs(got, 1)
 	if !got.IsAggregate() && !got.Nil && got.Kind != client.Null {
 		popped = map[string]string{string(got.Text): ""}
 	}
 	after := contents(troupe, key)
 	for e := range popped {
-		if _, was := before[e]; !was {
+		if _, existed := before[e]; !existed {
 			return fmt.Sprintf("troupe: popped %q, which was not in the set", e)
 		}
-		if _, is := after[e]; is {
+		if _, exists := after[e]; exists {
 			return fmt.Sprintf("troupe: popped %q, which is still in the set", e)
 		}
 	}
@@ -145,17 +145,17 @@ func auditPop(redis, troupe asker, words []string) string {
 		members = append(members, e)
 	}
 	slices.Sort(members[2:])
-	for _, ask := range []asker{redis, troupe} {
-		ask("DEL", key)
-		ask(members...)
+	for _, request := range []requester{redis, troupe} {
+		request("DEL", key)
+		request(members...)
 	}
 	return ""
 }
 
-func auditRandomKey(redis, troupe asker, words []string) string {
-	want, got := redis(words...), troupe(words...)
-	if !alike(want, got) {
-		return both(want, got)
+func checkRandomKey(redis, troupe requester, args []string) string {
+	want, got := redis(args...), troupe(args...)
+	if !sameShape(want, got) {
+		return formatDiff(want, got)
 	}
 	if got.Kind == client.Bulk && !got.Nil && string(troupe("EXISTS", string(got.Text)).Text) != "1" {
 		return "troupe: no such key: " + got.Format()
@@ -167,11 +167,11 @@ func auditRandomKey(redis, troupe asker, words []string) string {
 const maxScans = 10_000
 
 // auditScan: all that Redis's whole walk finds is found, and nothing else.
-func auditScan(redis, troupe asker, words []string) string {
-	want, err1 := scanAll(redis, words)
-	got, err2 := scanAll(troupe, words)
+func checkScan(redis, troupe requester, args []string) string {
+	want, err1 := scanAll(redis, args)
+	got, err2 := scanAll(troupe, args)
 	if !equal(err1, err2) {
-		return both(err1, err2)
+		return formatDiff(err1, err2)
 	}
 	if !slices.Equal(want, got) {
 		return fmt.Sprintf("redis-server finds %q\ntroupe finds %q", want, got)
@@ -180,24 +180,24 @@ func auditScan(redis, troupe asker, words []string) string {
 }
 
 // scanAll walks until the cursor is 0 again, or there is an error.
-func scanAll(ask asker, words []string) (found []string, err client.Value) {
-	at, width := 2, 1
-	switch nameOf(words) {
+func scanAll(request requester, args []string) (found []string, err client.Value) {
+	cursorIndex, width := 2, 1
+	switch commandName(args) {
 	case "scan":
-		at = 1
+		cursorIndex = 1
 	case "hscan", "zscan":
 		width = 2
 	}
-	words = slices.Clone(words)
+	args = slices.Clone(args)
 	for range maxScans {
-		v := ask(words...)
+		v := request(args...)
 		if len(v.Elems) != 2 {
 			return nil, v
 		}
 		for group := range slices.Chunk(v.Elems[1].Elems, width) {
 			found = append(found, client.Value{Kind: client.Array, Elems: group}.Format())
 		}
-		if words[at] = string(v.Elems[0].Text); words[at] == "0" {
+		if args[cursorIndex] = string(v.Elems[0].Text); args[cursorIndex] == "0" {
 			break
 		}
 	}
@@ -206,33 +206,33 @@ func scanAll(ask asker, words []string) (found []string, err client.Value) {
 }
 
 // auditDump: each server makes the same value of the other's payload.
-func auditDump(redis, troupe asker, words []string) string {
-	want, got := redis(words...), troupe(words...)
-	if !alike(want, got) {
-		return both(want, got)
+func checkDump(redis, troupe requester, args []string) string {
+	want, got := redis(args...), troupe(args...)
+	if !sameShape(want, got) {
+		return formatDiff(want, got)
 	}
 	if want.Kind != client.Bulk || want.Nil {
 		return ""
 	}
 	const copied = "copied"
 	digest := ""
-	for _, try := range []struct {
+	for _, attempt := range []struct {
 		name    string
-		ask     asker
+		ask     requester
 		payload client.Value
 	}{{"redis-server", redis, want}, {"redis-server", redis, got}, {"troupe", troupe, want}} {
-		payload := strconv.Quote(string(try.payload.Text))
-		if v := try.ask("RESTORE", copied, "0", string(try.payload.Text), "REPLACE"); v.Kind != client.Simple {
-			return try.name + " does not restore the payload " + payload + ": " + v.Format()
+		payload := strconv.Quote(string(attempt.payload.Text))
+		if v := attempt.ask("RESTORE", copied, "0", string(attempt.payload.Text), "REPLACE"); v.Kind != client.Simple {
+			return attempt.name + " does not restore the payload " + payload + ": " + v.Format()
 		}
-		made := string(try.ask("DEBUG", "DIGEST-VALUE", copied).Elems[0].Text)
+		restored := string(attempt.ask("DEBUG", "DIGEST-VALUE", copied).Elems[0].Text)
 		if digest == "" {
-			digest = made
+			digest = restored
 		}
-		if made != digest {
-			return try.name + " restores another value from the payload " + payload
+		if restored != digest {
+			return attempt.name + " restores another value from the payload " + payload
 		}
-		try.ask("DEL", copied)
+		attempt.ask("DEL", copied)
 	}
 	return ""
 }

@@ -12,57 +12,57 @@ import (
 
 // slack is what times may differ by as two servers are asked one after the other, in milliseconds. Times in a sequence
 // are a thousand seconds apart.
-const slack = 60_000
+const timeTolerance = 60_000
 
 // units are the milliseconds of what a command answers with a time.
-var units = map[string]int64{"ttl": 1000, "pttl": 1, "expiretime": 1000, "pexpiretime": 1, "object idletime": 1000}
+var timeUnits = map[string]int64{"ttl": 1000, "pttl": 1, "expiretime": 1000, "pexpiretime": 1, "object idletime": 1000}
 
 // orderless are the commands whose elements have no order, with how many belong together in RESP2.
-var orderless = map[string]int{"smembers": 1, "sinter": 1, "sunion": 1, "sdiff": 1, "keys": 1, "hkeys": 1, "hvals": 1, "hgetall": 2,
+var unorderedCommands = map[string]int{"smembers": 1, "sinter": 1, "sunion": 1, "sdiff": 1, "keys": 1, "hkeys": 1, "hvals": 1, "hgetall": 2,
 	"geosearch": 1, "georadius": 1, "georadiusbymember": 1, "georadius_ro": 1, "georadiusbymember_ro": 1}
 
 // nameOf is a command as the grammar names it.
-func nameOf(words []string) string {
-	if len(words) == 0 {
+func commandName(args []string) string {
+	if len(args) == 0 {
 		return "" // a transaction
 	}
-	name := strings.ToLower(words[0])
+	name := strings.ToLower(args[0])
 	switch name {
 	case "object", "xgroup", "xinfo":
-		if len(words) > 1 {
-			name += " " + strings.ToLower(words[1])
+		if len(args) > 1 {
+			name += " " + strings.ToLower(args[1])
 		}
 	}
 	return name
 }
 
 // same tells whether two replies to a command say the same, as far as Redis promises anything.
-func same(words []string, want, got client.Value) bool {
+func equivalent(args []string, want, got client.Value) bool {
 	if equal(want, got) {
 		return true
 	}
 	if want.Kind != got.Kind || want.Kind == client.Error || want.Nil != got.Nil {
 		return false
 	}
-	name := nameOf(words)
+	name := commandName(args)
 	option := func(token string) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, token) })
+		return slices.ContainsFunc(args, func(w string) bool { return strings.EqualFold(w, token) })
 	}
-	if unit := units[name]; unit > 0 {
-		return near(want, got, unit)
+	if unit := timeUnits[name]; unit > 0 {
+		return timesClose(want, got, unit)
 	}
-	if width := orderless[name]; width > 0 {
+	if width := unorderedCommands[name]; width > 0 {
 		if option("ANY") {
 			return len(want.Elems) == len(got.Elems)
 		}
 		want, got = sorted(want, width), sorted(got, width)
-		return equal(want, got) || option("WITHDIST") && close(want, got, 1.1e-4) // the last of the four decimals
+		return equal(want, got) || option("WITHDIST") && floatsClose(want, got, 1.1e-4) // the last of the four decimals
 	}
 	switch name {
 	case "object refcount": // more than one where a transaction still has the word
 		return len(want.Text) == 1 && len(got.Text) == 1
 	case "zrange":
-		return words[1][0] == 'd' && close(want, got, 0)
+		return args[1][0] == 'd' && floatsClose(want, got, 0)
 	case "sort", "sort_ro":
 		cut := strings.Contains(want.Format(), `\x00`) // ALPHA compares up to there
 		if !option("BY") && !cut || len(want.Elems) != len(got.Elems) {
@@ -70,7 +70,7 @@ func same(words []string, want, got client.Value) bool {
 		}
 		return option("GET") || equal(sorted(want, 1), sorted(got, 1))
 	case "xpending", "xinfo stream", "xinfo consumers", "xinfo groups":
-		return equal(timeless(want), timeless(got))
+		return equal(stripVolatile(want), stripVolatile(got))
 	}
 	return false
 }
@@ -79,23 +79,23 @@ func equal(a, b client.Value) bool {
 	return a.Kind == b.Kind && a.Nil == b.Nil && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, equal)
 }
 
-func near(a, b client.Value, unit int64) bool {
+func timesClose(a, b client.Value, unit int64) bool {
 	x, err1 := strconv.ParseInt(string(a.Text), 10, 64)
 	y, err2 := strconv.ParseInt(string(b.Text), 10, 64)
 	if err1 != nil || err2 != nil || x < 0 || y < 0 {
 		return false
 	}
-	return max(x-y, y-x) <= slack/unit
+	return max(x-y, y-x) <= timeTolerance/unit
 }
 
 // close tells whether two replies are equal but for the last digits of numbers, which may be so far from each other.
-func close(a, b client.Value, apart float64) bool {
+func floatsClose(a, b client.Value, tolerance float64) bool {
 	x, err1 := strconv.ParseFloat(string(a.Text), 64)
 	y, err2 := strconv.ParseFloat(string(b.Text), 64)
 	if err1 == nil && err2 == nil {
-		return math.Abs(x-y) <= max(1e-14*math.Abs(x), apart)
+		return math.Abs(x-y) <= max(1e-14*math.Abs(x), tolerance)
 	}
-	return a.Kind == b.Kind && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, func(a, b client.Value) bool { return close(a, b, apart) })
+	return a.Kind == b.Kind && bytes.Equal(a.Text, b.Text) && slices.EqualFunc(a.Elems, b.Elems, func(a, b client.Value) bool { return floatsClose(a, b, tolerance) })
 }
 
 // sorted orders the elements of v, width of them together.
@@ -115,7 +115,7 @@ func sorted(v client.Value, width int) client.Value {
 
 // timeless is what XPENDING and XINFO say without how the entries are kept, and without times of the clock: how long a consumer has been idle, and when an entry
 // was delivered, which is the one but last of its pending entry.
-func timeless(v client.Value) client.Value {
+func stripVolatile(v client.Value) client.Value {
 	v.Elems = slices.Clone(v.Elems)
 	for i := range v.Elems {
 		e := &v.Elems[i]
@@ -131,7 +131,7 @@ func timeless(v client.Value) client.Value {
 			}
 		}
 		if e.IsAggregate() {
-			*e = timeless(*e)
+			*e = stripVolatile(*e)
 		}
 	}
 	return v

@@ -11,7 +11,7 @@ import (
 )
 
 // replyLimit is far above what any command of a sequence takes.
-const replyLimit = 20 * time.Second
+const replyTimeout = 20 * time.Second
 
 // An Arg is an argument as COMMAND DOCS describes it.
 type Arg struct {
@@ -24,26 +24,26 @@ type Arg struct {
 
 // A Command is one that sequences are made of.
 type Command struct {
-	Name  string   // in lower case, a subcommand as "xgroup create"
-	Words []string // what a client says, in upper case
-	Group string
-	Args  []Arg
+	Name   string   // in lower case, a subcommand as "xgroup create"
+	Tokens []string // what a client says, in upper case
+	Group  string
+	Args   []Arg
 }
 
 // Grammar is commands of a server, by name.
 type Grammar []Command
 
 // groups are those of the data commands, which sequences are made of.
-var groups = []string{"string", "bitmap", "list", "set", "sorted-set", "hash", "geo", "hyperloglog", "stream", "generic"}
+var dataGroups = []string{"string", "bitmap", "list", "set", "sorted-set", "hash", "geo", "hyperloglog", "stream", "generic"}
 
 // ReadGrammar asks a server for its commands.
 func ReadGrammar(addr string) (Grammar, error) {
-	c, err := client.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyTimeout)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	docs, err := c.Do(replyLimit, "COMMAND", "DOCS")
+	docs, err := c.Do(replyTimeout, "COMMAND", "DOCS")
 	if err != nil {
 		return nil, err
 	}
@@ -57,13 +57,13 @@ func ReadGrammar(addr string) (Grammar, error) {
 
 func appendCommands(g Grammar, docs client.Value) Grammar {
 	for i := 0; i+1 < len(docs.Elems); i += 2 {
-		about := docs.Elems[i+1]
-		if subs := field(about, "subcommands"); len(subs.Elems) > 0 {
+		doc := docs.Elems[i+1]
+		if subs := field(doc, "subcommands"); len(subs.Elems) > 0 {
 			g = appendCommands(g, subs)
 			continue
 		}
 		name := strings.ReplaceAll(string(docs.Elems[i].Text), "|", " ")
-		g = append(g, Command{name, strings.Fields(strings.ToUpper(name)), string(field(about, "group").Text), readArgs(field(about, "arguments"))})
+		g = append(g, Command{name, strings.Fields(strings.ToUpper(name)), string(field(doc, "group").Text), readArgs(field(doc, "arguments"))})
 	}
 	return g
 }

@@ -9,21 +9,21 @@ import (
 
 // A Call is a command, or several in a transaction, that a client sends to one of a server's nodes.
 type Call struct {
-	Words []string
+	Args  []string
 	Keys  []string
 	Inner []Call // a transaction of these; Words is empty then
-	How   How
+	Mode  SendMode
 	Node  int
 }
 
 // How a command is sent.
-type How int
+type SendMode int
 
 // The ways to send a command.
 const (
-	Plain    How = iota
-	Declared     // called by a script that declares its keys,
-	Secretly     // and by one that does not
+	Plain            SendMode = iota
+	ScriptDeclared            // called by a script that declares its keys,
+	ScriptUndeclared          // and by one that does not
 )
 
 // script calls the command that its arguments are.
@@ -50,15 +50,15 @@ var setups = [][][2]string{
 }
 
 // sameSetup is how many seeds in a row share their settings: to change those of a cluster takes longer than a command.
-const sameSetup = 50
+const seedsPerSetup = 50
 
 // Make makes the sequence of a seed.
-func Make(g Grammar, payloads []string, seed uint64, length, nodes int) Sequence {
-	m := &maker{r: rand.New(rand.NewPCG(seed, 1)), grammar: g, payloads: payloads, lastID: 1}
-	seq := Sequence{Seed: seed, Setup: setups[seed/sameSetup%uint64(len(setups))]}
-	m.standard = seq.Setup == nil
-	m.choose()
-	seq.Calls = m.fill()
+func Generate(g Grammar, payloads []string, seed uint64, length, nodes int) Sequence {
+	m := &generator{r: rand.New(rand.NewPCG(seed, 1)), grammar: g, payloads: payloads, lastID: 1}
+	seq := Sequence{Seed: seed, Setup: setups[seed/seedsPerSetup%uint64(len(setups))]}
+	m.defaultConfig = seq.Setup == nil
+	m.chooseFocus()
+	seq.Calls = m.populate()
 	node := 0
 	for len(seq.Calls) < length {
 		if m.chance(0.1) {
@@ -66,13 +66,13 @@ func Make(g Grammar, payloads []string, seed uint64, length, nodes int) Sequence
 		}
 		call := m.next()
 		switch {
-		case alone(call.Words):
+		case isNondeterministic(call.Args):
 		case m.chance(0.02):
 			call = m.transaction(call)
 		case m.chance(0.03):
-			call.How = Declared
+			call.Mode = ScriptDeclared
 		case m.chance(0.03):
-			call.How = Secretly
+			call.Mode = ScriptUndeclared
 		}
 		call.Node = node
 		seq.Calls = append(seq.Calls, call)
@@ -80,10 +80,10 @@ func Make(g Grammar, payloads []string, seed uint64, length, nodes int) Sequence
 	return seq
 }
 
-func (m *maker) transaction(first Call) Call {
+func (m *generator) transaction(first Call) Call {
 	all := Call{Inner: []Call{first}}
 	for m.chance(0.8) && len(all.Inner) < 12 {
-		if more := m.next(); !alone(more.Words) {
+		if more := m.next(); !isNondeterministic(more.Args) {
 			all.Inner = append(all.Inner, more)
 		}
 	}
@@ -96,36 +96,36 @@ func (c *Call) lines() [][]string {
 	case c.Inner != nil:
 		out := [][]string{{"MULTI"}}
 		for i := range c.Inner {
-			out = append(out, c.Inner[i].Words)
+			out = append(out, c.Inner[i].Args)
 		}
 		return append(out, []string{"EXEC"})
-	case c.How == Declared:
-		return [][]string{slices.Concat([]string{"EVAL", script, fmt.Sprint(len(c.Keys))}, c.Keys, c.Words)}
-	case c.How == Secretly:
-		return [][]string{slices.Concat([]string{"EVAL", script, "0"}, c.Words)}
+	case c.Mode == ScriptDeclared:
+		return [][]string{slices.Concat([]string{"EVAL", script, fmt.Sprint(len(c.Keys))}, c.Keys, c.Args)}
+	case c.Mode == ScriptUndeclared:
+		return [][]string{slices.Concat([]string{"EVAL", script, "0"}, c.Args)}
 	}
-	return [][]string{c.Words}
+	return [][]string{c.Args}
 }
 
 // String writes the call as lines of a case file, which redis-cli understands as well.
 func (c *Call) String() string {
 	var out []string
 	for _, line := range c.lines() {
-		out = append(out, Line(line))
+		out = append(out, FormatCommand(line))
 	}
 	return strings.Join(out, "\n")
 }
 
 // Line writes a command as redis-cli reads it.
-func Line(words []string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
+func FormatCommand(args []string) string {
+	quoted := make([]string, len(args))
+	for i, w := range args {
 		if quoted[i] = w; w == "" || strings.ContainsFunc(w, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"'\%$`, r) }) {
 			quoted[i] = quote(w)
 		}
 	}
-	if quoted[0] == words[0] && strings.ToUpper(words[0]) != words[0] {
-		quoted[0] = `"` + words[0] + `"` // lower-case words are directives in case files
+	if quoted[0] == args[0] && strings.ToUpper(args[0]) != args[0] {
+		quoted[0] = `"` + args[0] + `"` // lower-case words are directives in case files
 	}
 	return strings.Join(quoted, " ")
 }

@@ -8,11 +8,11 @@ import (
 )
 
 // shrinkLimit bounds the search for a shorter sequence.
-const shrinkLimit = 15 * time.Second
+const shrinkTimeout = 15 * time.Second
 
 // Shrink looks for the shortest sequence that still ends in a difference. It needs one that does.
-func (m *Match) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) {
-	end := time.Now().Add(shrinkLimit)
+func (m *Comparer) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) {
+	end := time.Now().Add(shrinkTimeout)
 	differs := func(calls []Call) bool {
 		if time.Now().After(end) || m.err() != nil {
 			return false
@@ -31,7 +31,7 @@ func (m *Match) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) 
 		seq.Calls = seq.Calls[:found.Call+1]
 	}
 	if !differs(seq.Calls) {
-		found.What += "\n(once: the same sequence then ended in no difference)"
+		found.Description += "\n(once: the same sequence then ended in no difference)"
 		return seq, found
 	}
 	for size := len(seq.Calls) / 2; size > 0; {
@@ -40,7 +40,7 @@ func (m *Match) Shrink(seq Sequence, found *Difference) (Sequence, *Difference) 
 		}
 	}
 	for i := 0; i < len(seq.Calls); i++ {
-		for _, simpler := range simplerCalls(&seq.Calls[i]) {
+		for _, simpler := range simplifications(&seq.Calls[i]) {
 			for simpler != nil && i < len(seq.Calls) {
 				next := simpler(&seq.Calls[i])
 				if next == nil || !differs(replaced(seq.Calls, i, *next)) {
@@ -72,10 +72,10 @@ func replaced(calls []Call, at int, by Call) []Call {
 }
 
 // simplerCalls are ways to make a call simpler, each of which answers nil when there is nothing more to it.
-func simplerCalls(c *Call) []func(*Call) *Call {
+func simplifications(c *Call) []func(*Call) *Call {
 	out := []func(*Call) *Call{
 		func(c *Call) *Call { return changed(c, c.Node != 0, func(c *Call) { c.Node = 0 }) },
-		func(c *Call) *Call { return changed(c, c.How != Plain, func(c *Call) { c.How = Plain }) },
+		func(c *Call) *Call { return changed(c, c.Mode != Plain, func(c *Call) { c.Mode = Plain }) },
 		func(c *Call) *Call { return changed(c, len(c.Inner) == 1, func(c *Call) { *c = c.Inner[0] }) },
 	}
 	for i := len(c.Inner) - 1; i >= 0; i-- {
@@ -83,10 +83,10 @@ func simplerCalls(c *Call) []func(*Call) *Call {
 			return changed(c, len(c.Inner) > 1 && i < len(c.Inner), func(c *Call) { c.Inner = slices.Delete(slices.Clone(c.Inner), i, i+1) })
 		})
 	}
-	for i := len(c.Words) - 1; i > 1; i-- {
+	for i := len(c.Args) - 1; i > 1; i-- {
 		for _, n := range []int{1, 2} {
 			out = append(out, func(c *Call) *Call {
-				return changed(c, i+n <= len(c.Words), func(c *Call) { c.Words = slices.Delete(slices.Clone(c.Words), i, i+n) })
+				return changed(c, i+n <= len(c.Args), func(c *Call) { c.Args = slices.Delete(slices.Clone(c.Args), i, i+n) })
 			})
 		}
 	}
@@ -115,6 +115,6 @@ func Report(seq Sequence, d *Difference) string {
 		}
 		b.WriteString(seq.Calls[i].String() + "\n")
 	}
-	b.WriteString("\n" + d.What)
+	b.WriteString("\n" + d.Description)
 	return b.String()
 }

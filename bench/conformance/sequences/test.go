@@ -17,13 +17,13 @@ var (
 )
 
 // Test runs sequences on a redis-server and the nodes of a Troupe, in both protocols: as many as the flags say, or else few.
-func Test(t testing.TB, redis string, troupe []string, few uint64) {
+func Test(t testing.TB, redis string, troupe []string, defaultCount uint64) {
 	t.Helper()
-	TestWith(t, redis, troupe, few, func(Sequence) func() { return func() {} })
+	TestWith(t, redis, troupe, defaultCount, func(Sequence) func() { return func() {} })
 }
 
 // TestWith is Test that calls before for each sequence, and its result while both servers have the sequence's keys.
-func TestWith(t testing.TB, redis string, troupe []string, few uint64, before func(Sequence) (after func())) {
+func TestWith(t testing.TB, redis string, troupe []string, defaultCount uint64, before func(Sequence) (after func())) {
 	t.Helper()
 	grammar, err := ReadGrammar(redis)
 	if err != nil {
@@ -33,28 +33,28 @@ func TestWith(t testing.TB, redis string, troupe []string, few uint64, before fu
 	if err != nil {
 		t.Fatal(err)
 	}
-	matches := map[int]*Match{}
-	match := func(resp int) *Match {
-		if m := matches[resp]; m != nil && m.err() == nil {
+	comparers := map[int]*Comparer{}
+	comparer := func(resp int) *Comparer {
+		if m := comparers[resp]; m != nil && m.err() == nil {
 			return m
 		}
-		m, err := NewMatch(redis, troupe, resp)
+		m, err := NewComparer(redis, troupe, resp)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(m.Close)
-		matches[resp] = m
+		comparers[resp] = m
 		return m
 	}
 	if *count > 0 {
-		few = *count
+		defaultCount = *count
 	}
 	found := 0
-	for seed := *first; seed < *first+few; seed++ {
+	for seed := *first; seed < *first+defaultCount; seed++ {
 		resp := 2 + int(seed%2)
-		seq := Make(grammar, payloads, seed, *length, len(troupe))
+		seq := Generate(grammar, payloads, seed, *length, len(troupe))
 		after := before(seq)
-		d, err := match(resp).Run(seq)
+		d, err := comparer(resp).Run(seq)
 		if d == nil && err == nil {
 			after()
 			continue
@@ -62,7 +62,7 @@ func TestWith(t testing.TB, redis string, troupe []string, few uint64, before fu
 		if d == nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		seq, d = match(resp).Shrink(seq, d)
+		seq, d = comparer(resp).Shrink(seq, d)
 		t.Errorf("RESP%d, %d nodes\n%s", resp, len(troupe), Report(seq, d))
 		if found++; found >= *failures {
 			return
@@ -72,29 +72,29 @@ func TestWith(t testing.TB, redis string, troupe []string, few uint64, before fu
 
 // makePayloads asks a redis-server for what RESTORE is given: values of all types, small and large, and damaged ones.
 func makePayloads(addr string) ([]string, error) {
-	c, err := client.Dial(addr, replyLimit)
+	c, err := client.Dial(addr, replyTimeout)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	many := func(words ...string) []string {
+	withManyElements := func(args ...string) []string {
 		for i := range 600 {
-			words = append(words, fmt.Sprint(i))
+			args = append(args, fmt.Sprint(i))
 		}
-		return words
+		return args
 	}
 	var out []string
-	for i, make := range [][]string{
-		{"SET", "k", "12"}, {"SET", "k", "text"}, {"RPUSH", "k", "a", "1"}, many("RPUSH", "k"), {"SADD", "k", "1", "2"}, {"SADD", "k", "a"},
-		many("SADD", "k"), {"HSET", "k", "a", "1"}, many("HSET", "k"), {"ZADD", "k", "1", "a", "2", "b"}, many("ZADD", "k"),
+	for i, create := range [][]string{
+		{"SET", "k", "12"}, {"SET", "k", "text"}, {"RPUSH", "k", "a", "1"}, withManyElements("RPUSH", "k"), {"SADD", "k", "1", "2"}, {"SADD", "k", "a"},
+		withManyElements("SADD", "k"), {"HSET", "k", "a", "1"}, withManyElements("HSET", "k"), {"ZADD", "k", "1", "a", "2", "b"}, withManyElements("ZADD", "k"),
 		{"PFADD", "k", "a", "b"}, {"XADD", "k", "1-1", "a", "1"},
 	} {
-		if _, err := c.Do(replyLimit, make...); err != nil {
+		if _, err := c.Do(replyTimeout, create...); err != nil {
 			return nil, err
 		}
-		v, err := c.Do(replyLimit, "DUMP", "k")
+		v, err := c.Do(replyTimeout, "DUMP", "k")
 		if err != nil || len(v.Text) == 0 {
-			return nil, fmt.Errorf("DUMP after %s: %s %w", make[0], v.Format(), err)
+			return nil, fmt.Errorf("DUMP after %s: %s %w", create[0], v.Format(), err)
 		}
 		out = append(out, string(v.Text))
 		if i == 0 {
@@ -102,7 +102,7 @@ func makePayloads(addr string) ([]string, error) {
 			damaged[1] ^= 1
 			out = append(out, string(damaged), "", "abc")
 		}
-		if _, err := c.Do(replyLimit, "DEL", "k"); err != nil {
+		if _, err := c.Do(replyTimeout, "DEL", "k"); err != nil {
 			return nil, err
 		}
 	}

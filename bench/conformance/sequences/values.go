@@ -9,96 +9,96 @@ import (
 type pool struct{ usual, odd []string }
 
 // edges are integers at the ends of their types, and what is none. Like that of doubles, none is out of range for strtoull.
-var edges = append(words(`9223372036854775807 -9223372036854775808 9223372036854775808 -9223372036854775809
+var edgeIntegers = append(split(`9223372036854775807 -9223372036854775808 9223372036854775808 -9223372036854775809
 	2147483647 2147483648 -2147483648 -2147483649 4294967295 4294967296 4611686018427387904 -4611686018427387904
 	18446744073709551615 1e3 1.0 +1 -0 01 0x10 abc --1 -`), "", " 1", "1 ", "1\x00")
 
 var (
-	integers = pool{words("0 1 1 2 3 5 -1 -1 -2 -3 10 100"), edges}
-	places   = pool{words("a b c d"), []string{"none", ""}}
-	counts   = pool{words("1 2 3 10"), edges}
+	integers   = pool{split("0 1 1 2 3 5 -1 -1 -2 -3 10 100"), edgeIntegers}
+	geoMembers = pool{split("a b c d"), []string{"none", ""}}
+	counts     = pool{split("1 2 3 10"), edgeIntegers}
 	// Answers of random elements are as long as asked for, so there is no great negative count but those that are refused.
-	chances = pool{words("0 1 2 3 5 -1 -2 -7 100"), words("9223372036854775807 -9223372036854775808 abc 1.0 -0")}
+	sampleCounts = pool{split("0 1 2 3 5 -1 -2 -7 100"), split("9223372036854775807 -9223372036854775808 abc 1.0 -0")}
 	// None is out of range: that leaves something behind in a redis-server, by which its next SORT may fail.
-	doubles = pool{words("0 0 1 2 3 -1 1.5 2.5 10 1000 -0.5 0.1"), append(words(`inf -inf +inf nan -nan infinity 1e308 1.7976931348623157e308
+	doubles = pool{split("0 0 1 2 3 -1 1.5 2.5 10 1000 -0.5 0.1"), append(split(`inf -inf +inf nan -nan infinity 1e308 1.7976931348623157e308
 		0x1p3 3.0000000000000004 17179869184.5 9007199254740993 -0 abc 1e5 (1 .5 5. 1e-7 123456789012345678 0.30000000000000004`),
 		"", " 1", "1 ")}
-	limits = pool{words("-inf +inf (1 (2 0 1 2 3 (0 -1 1000 (-inf 1.5"), doubles.odd}
-	lexes  = pool{append(words("- + [a (a [c (c [b (1 [zz - +"), "[", "(", "[\xff"), append(words("a -x ++ 1"), "")}
+	scoreBounds = pool{split("-inf +inf (1 (2 0 1 2 3 (0 -1 1000 (-inf 1.5"), doubles.odd}
+	lexBounds   = pool{append(split("- + [a (a [c (c [b (1 [zz - +"), "[", "(", "[\xff"), append(split("a -x ++ 1"), "")}
 	// small offsets: what is written there is stored.
-	offsets = pool{words("0 1 2 3 7 8 9 15 31 64 100 400"), words("-1 536870912 9223372036854775807 -9223372036854775808 4294967296 abc 1.0")}
-	bits    = pool{words("0 1 2 3 7 8 9 15 31 64 100 400 3000"), words("-1 4294967296 9223372036854775807 -9223372036854775808 abc 1.0")}
-	fields  = pool{append(words("0 8 7 1 100 #0 #1 #2 #9 3 63"), "#3"), words("-1 #-1 #9223372036854775807 4294967296 # abc")}
-	ranges  = pool{words("0 -1 0 -1 1 2 3 -2 -3 10 -100 100"), edges}
-	members = pool{words("a b c d 1 2 3 4 5 a b c 1 2 3 "), append(words(`007 3.5 1e3 32767 32768 -32769 2147483648 -9223372036854775808 9223372036854775807
+	offsets         = pool{split("0 1 2 3 7 8 9 15 31 64 100 400"), split("-1 536870912 9223372036854775807 -9223372036854775808 4294967296 abc 1.0")}
+	bitOffsets      = pool{split("0 1 2 3 7 8 9 15 31 64 100 400 3000"), split("-1 4294967296 9223372036854775807 -9223372036854775808 abc 1.0")}
+	bitfieldOffsets = pool{append(split("0 8 7 1 100 #0 #1 #2 #9 3 63"), "#3"), split("-1 #-1 #9223372036854775807 4294967296 # abc")}
+	indexBounds     = pool{split("0 -1 0 -1 1 2 3 -2 -3 10 -100 100"), edgeIntegers}
+	members         = pool{split("a b c d 1 2 3 4 5 a b c 1 2 3 "), append(split(`007 3.5 1e3 32767 32768 -32769 2147483648 -9223372036854775808 9223372036854775807
 		9223372036854775808 nan word-of-some-length `), "", "\x00\xff\r\n", strings.Repeat("long", 17), strings.Repeat("m", 64), strings.Repeat("n", 65))}
-	texts = pool{append(words("a 1 0 10 hello 12345 foobar 3.5 ohmytext mynewtext 1 2 -7 100 1.25 3"), "some text"), append(append(words("-0 1e3 inf"), edges...),
+	texts = pool{append(split("a 1 0 10 hello 12345 foobar 3.5 ohmytext mynewtext 1 2 -7 100 1.25 3"), "some text"), append(append(split("-0 1e3 inf"), edgeIntegers...),
 		strings.Repeat("x", 44), strings.Repeat("x", 45), strings.Repeat("ab\x00", 100), "\xff\xf0\x00")}
-	patterns  = pool{words("* s* *1 [a-c]? ?1 [^a]* h* t[12] 1* z?"), append(words(`[ [] [a \ \* a*b*c*d* [z-a] [^] [\]] **** \\`), "")}
-	weights   = pool{words("s* h*->a h*->b nosort none* l* # z*->x"), words("* -> *-> s1 #* h*->")}
-	longitude = pool{words("13.361389 15.087269 2.3488 0 -122.4194 179.9 -180 13.5 14 -73.9857"), words("180 181 -180.1 nan inf abc 0x10")}
-	latitude  = pool{words("38.115556 37.502669 48.8534 0 37.7749 -85.05112878 85 38 37 40.7484"), words("85.05112878 85.06 90 nan -inf abc")}
-	radius    = pool{words("200000 5000000 1000 20000000 0 300.5 20000 3000000"), words("-1 nan inf abc 1e-5 1e300")}
-	idles     = pool{words("0 0 0 1000000"), words("-1 abc 9223372036854775807 -9223372036854775808 1.0")}
-	durations = pool{words("0.001 0.002"), words("-1 abc nan -0.1")}
-	blocks    = pool{words("1 2"), words("-1 abc 1.0")}
-	groupWord = pool{words("g1 g2"), []string{"none", ""}}
-	consumers = pool{words("c1 c2 c3"), []string{""}}
+	patterns      = pool{split("* s* *1 [a-c]? ?1 [^a]* h* t[12] 1* z?"), append(split(`[ [] [a \ \* a*b*c*d* [z-a] [^] [\]] **** \\`), "")}
+	sortPatterns  = pool{split("s* h*->a h*->b nosort none* l* # z*->x"), split("* -> *-> s1 #* h*->")}
+	longitude     = pool{split("13.361389 15.087269 2.3488 0 -122.4194 179.9 -180 13.5 14 -73.9857"), split("180 181 -180.1 nan inf abc 0x10")}
+	latitude      = pool{split("38.115556 37.502669 48.8534 0 37.7749 -85.05112878 85 38 37 40.7484"), split("85.05112878 85.06 90 nan -inf abc")}
+	radius        = pool{split("200000 5000000 1000 20000000 0 300.5 20000 3000000"), split("-1 nan inf abc 1e-5 1e300")}
+	idleTimes     = pool{split("0 0 0 1000000"), split("-1 abc 9223372036854775807 -9223372036854775808 1.0")}
+	durations     = pool{split("0.001 0.002"), split("-1 abc nan -0.1")}
+	blockTimeouts = pool{split("1 2"), split("-1 abc 1.0")}
+	groupNames    = pool{split("g1 g2"), []string{"none", ""}}
+	consumers     = pool{split("c1 c2 c3"), []string{""}}
 )
 
 // values are the pools of arguments, by command and name, by name, or by type.
 var values = map[string]pool{
 	"integer": integers, "double": doubles, "string": members, "pattern": patterns,
 
-	"value": texts, "min": limits, "max": limits, "start": ranges, "stop": ranges, "end": ranges,
+	"value": texts, "min": scoreBounds, "max": scoreBounds, "start": indexBounds, "stop": indexBounds, "end": indexBounds,
 	"longitude": longitude, "latitude": latitude, "radius": radius, "width": radius, "height": radius,
-	"timeout": durations, "min-idle-time": idles, "group": groupWord, "groupname": groupWord, "consumer": consumers, "consumername": consumers,
-	"encoding":  {words("u1 u8 i8 u16 i5 i64 u63 u2 i16 i32"), words("u64 i65 u0 i0 x8 u i abc u-1 U8 i1")},
-	"operation": {words("AND OR XOR NOT and"), words("NAND abc")},
-	"type":      {words("string list set zset hash stream"), words("abc STRING")},
-	"db":        {words("1 1 1 0"), words("16 -1 abc 9223372036854775807")},
-	"cursor":    {words("0"), words("abc 1.0 -")},
-	"frequency": {words("0 1 255"), words("256 -1 abc")},
+	"timeout": durations, "min-idle-time": idleTimes, "group": groupNames, "groupname": groupNames, "consumer": consumers, "consumername": consumers,
+	"encoding":  {split("u1 u8 i8 u16 i5 i64 u63 u2 i16 i32"), split("u64 i65 u0 i0 x8 u i abc u-1 U8 i1")},
+	"operation": {split("AND OR XOR NOT and"), split("NAND abc")},
+	"type":      {split("string list set zset hash stream"), split("abc STRING")},
+	"db":        {split("1 1 1 0"), split("16 -1 abc 9223372036854775807")},
+	"cursor":    {split("0"), split("abc 1.0 -")},
+	"frequency": {split("0 1 255"), split("256 -1 abc")},
 
-	"destination-db":    {words("1 1 0"), words("16 -1 abc")},
-	"srandmember count": chances, "hrandfield count": chances, "zrandmember count": chances, "spop count": chances,
-	"xgroup create entries_read": {words("0 1 2 5 -1"), edges}, "xgroup setid entries_read": {words("0 1 2 5 -1"), edges},
-	"geoadd member": places, "geodist member1": places, "geodist member2": places, "geosearch member": places, "geosearchstore member": places,
-	"georadiusbymember member": places, "georadiusbymember_ro member": places, "geopos member": places, "geohash member": places,
+	"destination-db":    {split("1 1 0"), split("16 -1 abc")},
+	"srandmember count": sampleCounts, "hrandfield count": sampleCounts, "zrandmember count": sampleCounts, "spop count": sampleCounts,
+	"xgroup create entries_read": {split("0 1 2 5 -1"), edgeIntegers}, "xgroup setid entries_read": {split("0 1 2 5 -1"), edgeIntegers},
+	"geoadd member": geoMembers, "geodist member1": geoMembers, "geodist member2": geoMembers, "geosearch member": geoMembers, "geosearchstore member": geoMembers,
+	"georadiusbymember member": geoMembers, "georadiusbymember_ro member": geoMembers, "geopos member": geoMembers, "geohash member": geoMembers,
 	"geosearch count": counts, "geosearchstore count": counts, "georadius count": counts, "georadiusbymember count": counts,
 	"georadius_ro count": counts, "georadiusbymember_ro count": counts, "lmpop count": counts, "zmpop count": counts, "blmpop count": counts,
-	"bzmpop count": counts, "xautoclaim count": {words("1 2 3 10"), words("0 -1 abc 9223372036854775807 -9223372036854775808 1.0")}, // much memory for a great one may not be there
-	"lpos len":        {words("0 1 2 10 100"), edges},
-	"setrange offset": offsets, "setbit offset": bits, "getbit offset": bits, "setbit value": {words("0 1"), words("2 -1 abc")},
-	"bitfield offset": fields, "bitfield_ro offset": fields, "bitpos bit": {words("0 1"), words("2 -1 abc")},
-	"zrangebylex min": lexes, "zrangebylex max": lexes, "zrevrangebylex min": lexes, "zrevrangebylex max": lexes,
-	"zremrangebylex min": lexes, "zremrangebylex max": lexes, "zlexcount min": lexes, "zlexcount max": lexes,
-	"zrange start": ranges, "zrange stop": ranges, "zrangestore min": ranges, "zrangestore max": ranges,
-	"sort pattern": weights, "sort_ro pattern": weights, "setrange value": texts, "getset value": texts,
-	"xread milliseconds": blocks, "xreadgroup milliseconds": blocks, "xclaim ms": idles,
-	"xadd value": members, "hset value": texts, "lpos rank": {words("1 1 2 -1 -2 3"), edges},
-	"xadd count": {words("0 1 100"), words("-1 abc")}, "xtrim count": {words("0 1 100"), words("-1 abc")},
-	"xadd threshold": {words("0 1 3 10 5"), edges}, "xtrim threshold": {words("0 1 3 10 5"), edges},
-	"pfdebug subcommand": {words("GETREG DECODE ENCODING TODENSE"), words("abc")},
+	"bzmpop count": counts, "xautoclaim count": {split("1 2 3 10"), split("0 -1 abc 9223372036854775807 -9223372036854775808 1.0")}, // much memory for a great one may not be there
+	"lpos len":        {split("0 1 2 10 100"), edgeIntegers},
+	"setrange offset": offsets, "setbit offset": bitOffsets, "getbit offset": bitOffsets, "setbit value": {split("0 1"), split("2 -1 abc")},
+	"bitfield offset": bitfieldOffsets, "bitfield_ro offset": bitfieldOffsets, "bitpos bit": {split("0 1"), split("2 -1 abc")},
+	"zrangebylex min": lexBounds, "zrangebylex max": lexBounds, "zrevrangebylex min": lexBounds, "zrevrangebylex max": lexBounds,
+	"zremrangebylex min": lexBounds, "zremrangebylex max": lexBounds, "zlexcount min": lexBounds, "zlexcount max": lexBounds,
+	"zrange start": indexBounds, "zrange stop": indexBounds, "zrangestore min": indexBounds, "zrangestore max": indexBounds,
+	"sort pattern": sortPatterns, "sort_ro pattern": sortPatterns, "setrange value": texts, "getset value": texts,
+	"xread milliseconds": blockTimeouts, "xreadgroup milliseconds": blockTimeouts, "xclaim ms": idleTimes,
+	"xadd value": members, "hset value": texts, "lpos rank": {split("1 1 2 -1 -2 3"), edgeIntegers},
+	"xadd count": {split("0 1 100"), split("-1 abc")}, "xtrim count": {split("0 1 100"), split("-1 abc")},
+	"xadd threshold": {split("0 1 3 10 5"), edgeIntegers}, "xtrim threshold": {split("0 1 3 10 5"), edgeIntegers},
+	"pfdebug subcommand": {split("GETREG DECODE ENCODING TODENSE"), split("abc")},
 	"object freq":        integers,
 }
 
-func words(text string) []string { return strings.Fields(text) }
+func split(text string) []string { return strings.Fields(text) }
 
 // value chooses what an argument says.
-func (m *maker) value(a *Arg) string {
-	if f := m.special(a); f != nil {
+func (m *generator) value(a *Arg) string {
+	if f := m.specialGenerator(a); f != nil {
 		return f()
 	}
 	for _, name := range []string{m.command.Name + " " + a.Name, a.Name, a.Type} {
 		if p, ok := values[name]; ok {
-			return m.from(p)
+			return m.draw(p)
 		}
 	}
-	return m.from(members)
+	return m.draw(members)
 }
 
-func (m *maker) from(p pool) string {
+func (m *generator) draw(p pool) string {
 	if m.chance(0.06) {
 		return pick(m, p.odd)
 	}
@@ -106,14 +106,14 @@ func (m *maker) from(p pool) string {
 }
 
 // special finds what makes the values that depend on others: counts of keys, times and the ids of streams.
-func (m *maker) special(a *Arg) func() string {
+func (m *generator) specialGenerator(a *Arg) func() string {
 	switch a.Name {
 	case "numkeys":
 		return func() string {
 			if m.chance(0.04) {
-				return pick(m, words("0 -1 abc 1 2 9223372036854775807"))
+				return pick(m, split("0 -1 abc 1 2 9223372036854775807"))
 			}
-			return fmt.Sprint(m.keysAtOnce)
+			return fmt.Sprint(m.keyCount)
 		}
 	case "seconds", "ttl":
 		if m.command.Name == "restore" {
@@ -125,21 +125,21 @@ func (m *maker) special(a *Arg) func() string {
 			return func() string { return m.duration(1000) }
 		}
 	case "unix-time-seconds":
-		return func() string { return m.moment(1) }
+		return func() string { return m.timestamp(1) }
 	case "unix-time-milliseconds":
-		return func() string { return m.moment(1000) }
+		return func() string { return m.timestamp(1000) }
 	case "serialized-value":
 		return func() string { return pick(m, m.payloads) }
 	case "id", "last-id", "max_deleted_entry_id":
 		return m.id
 	}
 	if m.command.Group == "stream" && (a.Name == "start" || a.Name == "end") {
-		return m.bound
+		return m.rangeBound
 	}
 	return nil
 }
 
-func (m *maker) restoreTime(a *Arg) func() string {
+func (m *generator) restoreTime(a *Arg) func() string {
 	return func() string {
 		if a.Name == "ttl" && m.chance(0.7) {
 			return "0"
@@ -151,36 +151,36 @@ func (m *maker) restoreTime(a *Arg) func() string {
 // Times are so far apart that a moment more or less between two servers decides nothing: the next one is always a
 // thousand seconds later or earlier than all before it.
 const (
-	step       = 1000
-	laterOnes  = 200_000_000  // seconds
-	year2100   = 4102444800   // seconds
-	pastMoment = "1000000000" // a year 2001 in seconds, 1970 in milliseconds
+	timeStep      = 1000
+	baseTTL       = 200_000_000  // seconds
+	year2100      = 4102444800   // seconds
+	pastTimestamp = "1000000000" // a year 2001 in seconds, 1970 in milliseconds
 )
 
-func (m *maker) duration(unit int) string {
+func (m *generator) duration(unit int) string {
 	if m.chance(0.06) {
-		return pick(m, words("0 -1 -100000 9223372036854775807 -9223372036854775808 abc 1.0"))
+		return pick(m, split("0 -1 -100000 9223372036854775807 -9223372036854775808 abc 1.0"))
 	}
-	return fmt.Sprint((laterOnes + m.nextTime()*step) * unit)
+	return fmt.Sprint((baseTTL + m.nextOffset()*timeStep) * unit)
 }
 
-func (m *maker) moment(unit int) string {
+func (m *generator) timestamp(unit int) string {
 	if m.chance(0.06) {
-		return pick(m, words("0 -1 1 9223372036854775807 -9223372036854775808 abc "+pastMoment))
+		return pick(m, split("0 -1 1 9223372036854775807 -9223372036854775808 abc "+pastTimestamp))
 	}
-	return fmt.Sprint((year2100 + m.nextTime()*step) * unit)
+	return fmt.Sprint((year2100 + m.nextOffset()*timeStep) * unit)
 }
 
-func (m *maker) nextTime() int {
-	m.times++
+func (m *generator) nextOffset() int {
+	m.expiryCount++
 	if m.chance(0.5) {
-		return -m.times
+		return -m.expiryCount
 	}
-	return m.times
+	return m.expiryCount
 }
 
 // id names an entry of a stream: mostly one that was added not long ago.
-func (m *maker) id() string {
+func (m *generator) id() string {
 	switch m.command.Name {
 	case "xadd":
 		return m.newID()
@@ -194,7 +194,7 @@ func (m *maker) id() string {
 		}
 	}
 	if m.chance(0.08) {
-		return pick(m, words("0-0 0 1 - + $ > abc 1- -1 1-1-1 18446744073709551615 18446744073709551615-18446744073709551615 1-abc 0-1"))
+		return pick(m, split("0-0 0 1 - + $ > abc 1- -1 1-1-1 18446744073709551615 18446744073709551615-18446744073709551615 1-abc 0-1"))
 	}
 	if len(m.ids) == 0 || m.chance(0.15) {
 		return "0"
@@ -202,9 +202,9 @@ func (m *maker) id() string {
 	return pick(m, m.ids[max(0, len(m.ids)-12):])
 }
 
-func (m *maker) newID() string {
+func (m *generator) newID() string {
 	if m.chance(0.05) {
-		return pick(m, words("0-0 0-1 1 1-* abc - 1-abc +"))
+		return pick(m, split("0-0 0-1 1 1-* abc - 1-abc +"))
 	}
 	if m.chance(0.7) {
 		m.lastID++
@@ -218,10 +218,10 @@ func (m *maker) newID() string {
 }
 
 // bound is an end of a range of entries.
-func (m *maker) bound() string {
+func (m *generator) rangeBound() string {
 	switch {
 	case m.chance(0.5):
-		return pick(m, words("- + - + (0-0 5 (5"))
+		return pick(m, split("- + - + (0-0 5 (5"))
 	case m.chance(0.3):
 		return "(" + m.id()
 	}

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	startLimit = 20 * time.Second // far above a start on a loaded machine; only a server that never comes meets it
-	stopLimit  = 5 * time.Second  // how long SIGTERM has before SIGKILL
-	pollEvery  = 5 * time.Millisecond
-	logTail    = 8 << 10 // bytes of a failed server's output that the test shows
+	startTimeout = 20 * time.Second // far above a start on a loaded machine; only a server that never comes meets it
+	stopTimeout  = 5 * time.Second  // how long SIGTERM has before SIGKILL
+	pollInterval = 5 * time.Millisecond
+	logTail      = 8 << 10 // bytes of a failed server's output that the test shows
 )
 
 // Server is one running server process.
@@ -45,7 +45,7 @@ func (s *Server) Stop() error {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-s.done:
-	case <-time.After(stopLimit):
+	case <-time.After(stopTimeout):
 		_ = s.cmd.Process.Kill()
 		<-s.done
 	}
@@ -83,7 +83,7 @@ func run(t testing.TB, cmd *exec.Cmd, port int) *Server {
 }
 
 func (s *Server) awaitPing() error {
-	for end := time.Now().Add(startLimit); time.Now().Before(end); time.Sleep(pollEvery) {
+	for end := time.Now().Add(startTimeout); time.Now().Before(end); time.Sleep(pollInterval) {
 		select {
 		case <-s.done:
 			return errors.New("ended before it answered PING")

@@ -19,7 +19,7 @@ func TestModuleRoot(t *testing.T) {
 	}
 }
 
-func TestRedisStartsAnswersAndStops(t *testing.T) {
+func TestRedisStartsRespondsAndStops(t *testing.T) {
 	s := StartRedis(t, "--databases", "3")
 	c, err := client.Dial(s.Addr, time.Second)
 	if err != nil {
@@ -45,7 +45,7 @@ func TestRedisStartsAnswersAndStops(t *testing.T) {
 	}
 }
 
-func TestKilledServerIsDone(t *testing.T) {
+func TestKilledServerReportsError(t *testing.T) {
 	s := StartRedis(t)
 	s.Kill()
 	if s.Stop() == nil {

@@ -46,7 +46,7 @@ func open(t *testing.T, d Driver, job Job) Session {
 
 func ok([]string) string { return "+OK\r\n" }
 
-func TestRoundSendsWhatItCounts(t *testing.T) {
+func TestRoundCountsMatchServer(t *testing.T) {
 	everyLoop(t, func(t *testing.T, d Builtin) {
 		for _, chunk := range []int{0, 1} {
 			server := resptest.Start(t, chunk, ok)
@@ -80,11 +80,11 @@ func TestKeysDiffer(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := map[string]bool{}
-	for _, words := range server.Commands("SET") {
-		if len(words[1]) != 16 || words[1] >= "key:000000000500" || words[2] != shape.Value() {
-			t.Fatalf("%q", words)
+	for _, args := range server.Commands("SET") {
+		if len(args[1]) != 16 || args[1] >= "key:000000000500" || args[2] != shape.Value() {
+			t.Fatalf("%q", args)
 		}
-		seen[words[1]] = true
+		seen[args[1]] = true
 	}
 	if len(seen) < 200 {
 		t.Fatalf("only %d different keys in 400 draws of 500", len(seen))
@@ -104,8 +104,8 @@ func TestTimedRoundEnds(t *testing.T) {
 
 func TestTransactionIsOneRequest(t *testing.T) {
 	everyLoop(t, func(t *testing.T, d Builtin) {
-		server := resptest.Start(t, 3, func(words []string) string {
-			switch words[0] {
+		server := resptest.Start(t, 3, func(args []string) string {
+			switch args[0] {
 			case "MULTI":
 				return "+OK\r\n"
 			case "EXEC":
@@ -148,7 +148,7 @@ func TestBadServersFailTheRound(t *testing.T) {
 	}
 }
 
-func TestCancelEndsARoundThatWaits(t *testing.T) {
+func TestCancelStopsBlockedRound(t *testing.T) {
 	everyLoop(t, func(t *testing.T, d Builtin) {
 		ctx, cancel := context.WithCancel(context.Background())
 		server := resptest.Start(t, 0, func([]string) string { cancel(); return "" })
@@ -161,7 +161,7 @@ func TestCancelEndsARoundThatWaits(t *testing.T) {
 
 // TestPipelineBeyondTheSocketBuffers sends more at once than the kernel holds,
 // to a server that answers before it has read everything.
-func TestPipelineBeyondTheSocketBuffers(t *testing.T) {
+func TestPipelineLargerThanSocketBuffers(t *testing.T) {
 	everyLoop(t, func(t *testing.T, d Builtin) {
 		server := resptest.Start(t, 0, ok)
 		job := jobFor(t, server.Addr, "SET", 200, 1, 1)
@@ -175,8 +175,8 @@ func TestPipelineBeyondTheSocketBuffers(t *testing.T) {
 		if err != nil || out.Requests != 400 {
 			t.Fatalf("%+v, %v", out, err)
 		}
-		for _, words := range server.Commands("SET") {
-			if len(words[1]) != 16 || words[2] != job.Shape.Value() {
+		for _, args := range server.Commands("SET") {
+			if len(args[1]) != 16 || args[2] != job.Shape.Value() {
 				t.Fatal("a request arrived damaged")
 			}
 		}
@@ -191,8 +191,8 @@ func TestPrefillWritesEveryKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen := map[string]bool{}
-		for _, words := range server.Commands("SET") {
-			seen[words[1]] = true
+		for _, args := range server.Commands("SET") {
+			seen[args[1]] = true
 		}
 		if len(seen) != int(shape.Keys) {
 			t.Fatalf("%d keys, want %d", len(seen), shape.Keys)
@@ -200,7 +200,7 @@ func TestPrefillWritesEveryKey(t *testing.T) {
 	})
 }
 
-func TestNobodyListens(t *testing.T) {
+func TestOpenFailsWithoutServer(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -212,7 +212,7 @@ func TestNobodyListens(t *testing.T) {
 	}
 }
 
-func TestQuotaGivesNoMoreThanAsked(t *testing.T) {
+func TestQuotaEnforcesLimit(t *testing.T) {
 	q := newQuota(Limit{Requests: 10}, time.Now())
 	given := 0
 	for q.reserve(4, time.Now()) {
@@ -228,7 +228,7 @@ func TestQuotaGivesNoMoreThanAsked(t *testing.T) {
 	}
 }
 
-func TestShareSplitsAll(t *testing.T) {
+func TestShareSplitsEvenly(t *testing.T) {
 	for n := 1; n < 20; n++ {
 		for parts := 1; parts <= n; parts++ {
 			sum := 0

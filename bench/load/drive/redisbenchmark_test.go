@@ -50,7 +50,7 @@ func TestParseBenchmark(t *testing.T) {
 
 // TestParseBenchmarkNeedsEverything cuts the output after each line: only the
 // whole of it is a result.
-func TestParseBenchmarkNeedsEverything(t *testing.T) {
+func TestParseBenchmarkRejectsTruncatedOutput(t *testing.T) {
 	lines := strings.SplitAfter(strings.TrimSpace(longOutput), "\n")
 	for n := range lines {
 		if out, err := parseBenchmark(strings.Join(lines[:n], "")); err == nil {
@@ -59,7 +59,7 @@ func TestParseBenchmarkNeedsEverything(t *testing.T) {
 	}
 }
 
-func TestParseBenchmarkOfNoTime(t *testing.T) {
+func TestParseBenchmarkRejectsZeroDuration(t *testing.T) {
 	_, err := parseBenchmark(strings.Replace(longOutput, "25000.00 req", "inf req", 1))
 	if err == nil || !strings.Contains(err.Error(), "give more --requests") {
 		t.Fatalf("%v", err)
@@ -94,7 +94,7 @@ func TestBenchmarkArguments(t *testing.T) {
 	}
 }
 
-func TestBenchmarkFailuresAreTold(t *testing.T) {
+func TestBenchmarkFailuresAreReported(t *testing.T) {
 	job := jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1)
 	s := open(t, RedisBenchmark{Path: fakeBinary(t, "echo Error from server: OOM >&2; exit 1")}, job)
 	if _, err := s.Round(context.Background(), Limit{Requests: 10}); err == nil || !strings.Contains(err.Error(), "Error from server: OOM") {
@@ -115,7 +115,7 @@ func TestBenchmarkFailuresAreTold(t *testing.T) {
 
 // TestBenchmarkIsEndedWithItsServer: nothing listens at the job's address, and
 // redis-benchmark would wait for ever.
-func TestBenchmarkIsEndedWithItsServer(t *testing.T) {
+func TestBenchmarkStopsWhenServerIsUnreachable(t *testing.T) {
 	s := open(t, RedisBenchmark{Path: fakeBinary(t, "exec sleep 600")}, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
 	_, err := s.Round(context.Background(), Limit{Requests: 10})
 	if err == nil || !strings.Contains(err.Error(), "went away") {

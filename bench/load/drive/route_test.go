@@ -19,24 +19,24 @@ import (
 type fakeCluster struct {
 	servers []*resptest.Server
 	bounds  [2]atomic.Int64 // the first slots of the second and the third
-	load    func(node int, words []string) string
+	load    func(node int, args []string) string
 }
 
-func startCluster(t *testing.T, load func(node int, words []string) string) *fakeCluster {
+func startCluster(t *testing.T, load func(node int, args []string) string) *fakeCluster {
 	t.Helper()
 	f := &fakeCluster{load: load}
 	f.bounds[0].Store(4096) // a quarter, a half, a quarter
 	f.bounds[1].Store(12288)
 	f.servers = make([]*resptest.Server, 3)
 	for i := range f.servers {
-		f.servers[i] = resptest.Start(t, 0, func(words []string) string {
-			switch words[0] {
+		f.servers[i] = resptest.Start(t, 0, func(args []string) string {
+			switch args[0] {
 			case "CLUSTER":
 				return f.slots()
 			case "AUTH":
 				return "+OK\r\n"
 			}
-			return f.load(i, words)
+			return f.load(i, args)
 		})
 	}
 	return f
@@ -57,7 +57,7 @@ func (f *fakeCluster) slots() string {
 	return fmt.Sprintf("*%d\r\n%s", ranges, b.String())
 }
 
-func (f *fakeCluster) owner(key string) int {
+func (f *fakeCluster) primary(key string) int {
 	s := int64(slot.Of([]byte(key)))
 	switch {
 	case s < f.bounds[0].Load():
@@ -106,8 +106,8 @@ func TestPlainClientsAreSpreadEvenly(t *testing.T) {
 	}
 	elsewhere := 0
 	for i, server := range f.servers {
-		for _, words := range server.Commands("SET") {
-			if f.owner(words[1]) != i {
+		for _, args := range server.Commands("SET") {
+			if f.primary(args[1]) != i {
 				elsewhere++
 			}
 		}
@@ -117,7 +117,7 @@ func TestPlainClientsAreSpreadEvenly(t *testing.T) {
 	}
 }
 
-func TestSlotAwareClientsAskTheOwner(t *testing.T) {
+func TestSlotAwareClientsUseThePrimary(t *testing.T) {
 	everyLoop(t, func(t *testing.T, d Builtin) {
 		for name, keyAt := range map[string]int{"SET": 1, "LPUSH": 1, "HSET": 1, "ZADD": 1} {
 			f := startCluster(t, okEverywhere)
@@ -141,9 +141,9 @@ func TestSlotAwareClientsAskTheOwner(t *testing.T) {
 				if len(all) == 0 {
 					t.Errorf("%s: nothing for node %d", name, i)
 				}
-				for _, words := range all {
-					if f.owner(words[keyAt]) != i {
-						t.Fatalf("%s: %q at node %d", name, words[keyAt], i)
+				for _, args := range all {
+					if f.primary(args[keyAt]) != i {
+						t.Fatalf("%s: %q at node %d", name, args[keyAt], i)
 					}
 				}
 			}
@@ -151,7 +151,7 @@ func TestSlotAwareClientsAskTheOwner(t *testing.T) {
 	})
 }
 
-func TestSeveralKeysGoToAnyOwner(t *testing.T) {
+func TestMultiKeyCommandsGoToAnyPrimary(t *testing.T) {
 	f := startCluster(t, okEverywhere)
 	job := f.job(t, "MSET", true)
 	before := f.connections()
@@ -166,9 +166,9 @@ func TestSeveralKeysGoToAnyOwner(t *testing.T) {
 	}
 }
 
-func TestTaggedRequestsGoToTheirOwner(t *testing.T) {
-	f := startCluster(t, func(_ int, words []string) string {
-		if words[0] == "EXEC" {
+func TestTaggedRequestsGoToTheirPrimary(t *testing.T) {
+	f := startCluster(t, func(_ int, args []string) string {
+		if args[0] == "EXEC" {
 			return "*1\r\n+OK\r\n"
 		}
 		return "+OK\r\n"
@@ -181,10 +181,10 @@ func TestTaggedRequestsGoToTheirOwner(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, server := range f.servers {
-			for _, words := range server.Commands("") {
-				for _, w := range words {
-					if strings.HasPrefix(w, "{") && f.owner(w) != i {
-						t.Fatalf("%q at node %d", words, i)
+			for _, args := range server.Commands("") {
+				for _, w := range args {
+					if strings.HasPrefix(w, "{") && f.primary(w) != i {
+						t.Fatalf("%q at node %d", args, i)
 					}
 				}
 			}
@@ -192,7 +192,7 @@ func TestTaggedRequestsGoToTheirOwner(t *testing.T) {
 	}
 }
 
-func TestSlotAwarePrefillWritesEveryKeyAtItsOwner(t *testing.T) {
+func TestSlotAwarePrefillWritesEveryKeyToItsPrimary(t *testing.T) {
 	f := startCluster(t, okEverywhere)
 	job := f.job(t, "GET", true)
 	out, err := Builtin{}.Prefill(context.Background(), job, *job.Workload.Prefill)
@@ -201,10 +201,10 @@ func TestSlotAwarePrefillWritesEveryKeyAtItsOwner(t *testing.T) {
 	}
 	seen := map[string]bool{}
 	for i, server := range f.servers {
-		for _, words := range server.Commands("SET") {
-			seen[words[1]] = true
-			if f.owner(words[1]) != i {
-				t.Fatalf("%q at node %d", words[1], i)
+		for _, args := range server.Commands("SET") {
+			seen[args[1]] = true
+			if f.primary(args[1]) != i {
+				t.Fatalf("%q at node %d", args[1], i)
 			}
 		}
 	}
@@ -214,7 +214,7 @@ func TestSlotAwarePrefillWritesEveryKeyAtItsOwner(t *testing.T) {
 }
 
 // TestOwnersOfNoKeyGetNoClients: with a single key, only its owner is asked.
-func TestOwnersOfNoKeyGetNoClients(t *testing.T) {
+func TestPrimariesWithoutKeysGetNoClients(t *testing.T) {
 	f := startCluster(t, okEverywhere)
 	job := f.job(t, "SET", true)
 	job.Shape.Keys = 1
@@ -223,7 +223,7 @@ func TestOwnersOfNoKeyGetNoClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, server := range f.servers {
-		if n := len(server.Commands("SET")); (n > 0) != (f.owner("key:000000000000") == i) {
+		if n := len(server.Commands("SET")); (n > 0) != (f.primary("key:000000000000") == i) {
 			t.Errorf("%d requests at node %d", n, i)
 		}
 	}
@@ -231,10 +231,10 @@ func TestOwnersOfNoKeyGetNoClients(t *testing.T) {
 
 // TestOwnedEndsOnAnUnlikelyNode draws from a source that yields a foreign number
 // for ever.
-func TestOwnedEndsOnAnUnlikelyNode(t *testing.T) {
+func TestSlotFilterFallsBack(t *testing.T) {
 	f := startCluster(t, okEverywhere)
 	job := f.job(t, "SET", true)
-	foreign := f.owner("key:000000000000")
+	foreign := f.primary("key:000000000000")
 	node := (foreign + 1) % 3
 	o, err := newSlotFilter(workload.NewSequence(1), job.Workload.Key, job.Slots, node, maxDraws)
 	if err != nil {
@@ -249,7 +249,7 @@ func TestOwnedEndsOnAnUnlikelyNode(t *testing.T) {
 	}
 }
 
-func TestDealIsInProportionAtEveryStep(t *testing.T) {
+func TestAssignClientsIsProportionalAtEveryStep(t *testing.T) {
 	weights := []int{1, 0, 3, 2}
 	dealt := assignClients(600, weights)
 	has := make([]int, len(weights))

@@ -39,7 +39,7 @@ func runSteady(t *testing.T, s *Steady) (Second, []Second, string) {
 }
 
 // TestSteadySendsWhatIsDue: each request is sent, or told to be unsent.
-func TestSteadySendsWhatIsDue(t *testing.T) {
+func TestSteadyAccountsForEveryScheduledRequest(t *testing.T) {
 	server := resptest.Start(t, 0, ok)
 	set, incr := jobFor(t, server.Addr, "SET", 1, 6, 1), jobFor(t, server.Addr, "INCR", 1, 6, 1)
 	total, seconds, texts := runSteady(t, steadyFor(1200*time.Millisecond, 500, set, incr))
@@ -54,7 +54,7 @@ func TestSteadySendsWhatIsDue(t *testing.T) {
 	}
 }
 
-func TestSteadyWithoutARateIsAnsweredAndGoesOn(t *testing.T) {
+func TestSteadyUnthrottled(t *testing.T) {
 	f := startCluster(t, okEverywhere)
 	total, _, _ := runSteady(t, steadyFor(100*time.Millisecond, 0, f.job(t, "SET", false)))
 	for i, server := range f.servers {
@@ -66,7 +66,7 @@ func TestSteadyWithoutARateIsAnsweredAndGoesOn(t *testing.T) {
 
 // TestSteadyChargesWhatAStallKeptWaiting: the server stops answering for a while,
 // and the requests that were due meanwhile count with their waiting.
-func TestSteadyChargesWhatAStallKeptWaiting(t *testing.T) {
+func TestSteadyLatencyIncludesStall(t *testing.T) {
 	var once sync.Once
 	server := resptest.Start(t, 0, func([]string) string {
 		once.Do(func() { time.Sleep(400 * time.Millisecond) })
@@ -82,9 +82,9 @@ func TestSteadyChargesWhatAStallKeptWaiting(t *testing.T) {
 	}
 }
 
-func TestSteadyCountsErrorsAndMissesAndGoesOn(t *testing.T) {
+func TestSteadyCountsErrorsAndMisses(t *testing.T) {
 	var n atomic.Int64
-	server := resptest.Start(t, 0, func(words []string) string {
+	server := resptest.Start(t, 0, func(args []string) string {
 		switch n.Add(1) % 3 {
 		case 0:
 			return "-CLUSTERDOWN gone\r\n"
@@ -105,7 +105,7 @@ func TestSteadyCountsErrorsAndMissesAndGoesOn(t *testing.T) {
 
 // TestSteadyMovesOnFromALostServer: what was under way there is lost and counted,
 // and its clients go on at the other addresses.
-func TestSteadyMovesOnFromALostServer(t *testing.T) {
+func TestSteadySurvivesLostConnections(t *testing.T) {
 	f := startCluster(t, func(node int, _ []string) string {
 		if node == 0 {
 			return resptest.HangUp
@@ -122,8 +122,8 @@ func TestSteadyMovesOnFromALostServer(t *testing.T) {
 // says so to who asks it still.
 func TestSteadyFollowsMovedSlots(t *testing.T) {
 	var f *fakeCluster
-	f = startCluster(t, func(node int, words []string) string {
-		if f.owner(words[1]) != node {
+	f = startCluster(t, func(node int, args []string) string {
+		if f.primary(args[1]) != node {
 			return "-MOVED 0 elsewhere\r\n"
 		}
 		if len(f.servers[0].Commands("SET")) > 20 {
@@ -141,7 +141,7 @@ func TestSteadyFollowsMovedSlots(t *testing.T) {
 	}
 }
 
-func TestSteadyThatCannotBeginIsAnError(t *testing.T) {
+func TestSteadyFailsIfItCannotConnect(t *testing.T) {
 	s := steadyFor(time.Second, 0, jobFor(t, "127.0.0.1:1", "SET", 1, 1, 1))
 	_, _, err := s.Run(context.Background(), func(Second) {})
 	if err == nil || !strings.Contains(err.Error(), "connection 1 of 6: nothing answers at 127.0.0.1:1") {
@@ -149,7 +149,7 @@ func TestSteadyThatCannotBeginIsAnError(t *testing.T) {
 	}
 }
 
-func TestSteadyEndsWhenCalledOff(t *testing.T) {
+func TestSteadyStopsOnCancel(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	server := resptest.Start(t, 0, func([]string) string { cancel(); return "" })
 	s := steadyFor(time.Hour, 10, jobFor(t, server.Addr, "SET", 1, 1, 1))

@@ -47,7 +47,7 @@ func TestWholeStream(t *testing.T) {
 	check(t, &c)
 }
 
-func TestCutAtEveryByte(t *testing.T) {
+func TestSplitAtEveryByte(t *testing.T) {
 	for cut := range len(stream) + 1 {
 		var c Counter
 		a, errA := c.Feed([]byte(stream[:cut]))
@@ -87,7 +87,7 @@ func TestTruncatedReplyIsNotCounted(t *testing.T) {
 	}
 }
 
-func TestRefusesWhatIsNotRESP(t *testing.T) {
+func TestRejectsInvalidRESP(t *testing.T) {
 	for _, bad := range []string{
 		"HTTP/1.1 400 Bad Request\r\n", "+OK\n", "\r\n", "$-2\r\n", "$x\r\n", "$\r\n", "$99999999999\r\n", "$600000000\r\n",
 		"*-2\r\n", "*99999999999\r\n", "*123456789012\r\n", "$1a\r\n", "_\r\n",
@@ -101,7 +101,7 @@ func TestRefusesWhatIsNotRESP(t *testing.T) {
 	}
 }
 
-func TestCarriedLineIsBounded(t *testing.T) {
+func TestBufferedLineIsBounded(t *testing.T) {
 	var c Counter
 	chunk := []byte("+" + strings.Repeat("a", maxLineBytes/2))
 	if _, err := c.Feed(chunk); err != nil {

@@ -72,7 +72,7 @@ func TestRowComputesMediansAndRatios(t *testing.T) {
 	}
 }
 
-func TestMemoryComputesTheCostOfEach(t *testing.T) {
+func TestMemoryComputesUnitCost(t *testing.T) {
 	m := sample().Memory[0]
 	if want := float64(1<<20) / 1000; m.Target.EachBytes != want || m.Peers[0].EachBytes != 2*want {
 		t.Fatalf("%+v %+v", m.Target, m.Peers)
@@ -124,7 +124,7 @@ note: <careful> & slow
 	}
 }
 
-func TestTableOfTwoPeers(t *testing.T) {
+func TestTableWithTwoPeers(t *testing.T) {
 	r := sample()
 	r.Peers = []Server{{Name: "redis"}, {Name: "cluster", Addr: "a:1,b:2", PIDs: []int{1, 2}, SlotAware: true}}
 	r.Rows = []Row{NewRow("GET", 1, "builtin", []Round{round(200)})}
@@ -145,7 +145,7 @@ func TestTableOfTwoPeers(t *testing.T) {
 	}
 }
 
-func TestWatchIsSummedUp(t *testing.T) {
+func TestWatchSummary(t *testing.T) {
 	r := &Report{Watch: &Watch{Total: WatchSecond{At: 3, Requests: 1500, P50Micros: 100, Errors: 2}, ErrorTexts: []string{"CLUSTERDOWN x"}}}
 	var b bytes.Buffer
 	if err := r.WriteTable(&b); err != nil {
@@ -161,7 +161,7 @@ func TestWatchIsSummedUp(t *testing.T) {
 	}
 }
 
-func TestTableWithoutPeerSaysWhereFiguresComeFrom(t *testing.T) {
+func TestTableWithoutPeerNamesCPUSource(t *testing.T) {
 	r := &Report{Target: Server{Addr: "far:1", CPUSource: "none"}, Interrupted: true, Rows: []Row{NewRow("SET", 1, "builtin", []Round{round(5)})}}
 	var b bytes.Buffer
 	if err := r.WriteTable(&b); err != nil {
@@ -195,7 +195,7 @@ func TestOutputFitsATerminal(t *testing.T) {
 	}
 }
 
-func TestShortNumbers(t *testing.T) {
+func TestFormatCompact(t *testing.T) {
 	for v, want := range map[float64]string{0: "-", 7: "7.00", 999: "999", 1000: "1.00k", 70114: "70.1k", 999_600: "1.00M", 1234567: "1.23M"} {
 		if got := formatCompact(v); got != want {
 			t.Errorf("%v: %s", v, got)
@@ -203,7 +203,7 @@ func TestShortNumbers(t *testing.T) {
 	}
 }
 
-func TestCount(t *testing.T) {
+func TestFormatCount(t *testing.T) {
 	for v, want := range map[float64]string{0: "-", 7: "7", 999: "999", 1000: "1,000", 1234567.6: "1,234,568"} {
 		if got := formatCount(v); got != want {
 			t.Errorf("%v: %s", v, got)
@@ -213,7 +213,7 @@ func TestCount(t *testing.T) {
 
 // TestChartsAreWholeAndEscaped parses the SVG strictly, counts its bars, and
 // plants markup in a name.
-func TestChartsAreWholeAndEscaped(t *testing.T) {
+func TestChartsAreWellFormedAndEscaped(t *testing.T) {
 	r := sample()
 	r.Target.Addr = `<script>"&`
 	var svg, page bytes.Buffer
@@ -256,7 +256,7 @@ func TestChartsAreWholeAndEscaped(t *testing.T) {
 }
 
 // TestChartOfASteadyLoad: a curve for each percentile, and a mark for a single error.
-func TestChartOfASteadyLoad(t *testing.T) {
+func TestWatchChart(t *testing.T) {
 	r := &Report{Watch: &Watch{Workloads: []string{"GET"}, Seconds: []WatchSecond{
 		{At: 1, Requests: 5000, P50Micros: 100, P99Micros: 300, MaxMicros: 900},
 		{At: 2, Requests: 4000, P50Micros: 120, P99Micros: 90_000, MaxMicros: 250_000, Errors: 1},
@@ -280,7 +280,7 @@ func TestChartOfASteadyLoad(t *testing.T) {
 	}
 }
 
-func TestChartOfNothingStillOpens(t *testing.T) {
+func TestEmptyChartIsValid(t *testing.T) {
 	var b bytes.Buffer
 	if err := (&Report{}).WriteHTML(&b); err != nil || !strings.Contains(b.String(), "</svg>") {
 		t.Fatalf("%v %s", err, b.String())
@@ -292,7 +292,7 @@ type brokenWriter struct{}
 
 func (brokenWriter) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
 
-func TestWriteErrorsAreTold(t *testing.T) {
+func TestWriteErrorsAreReturned(t *testing.T) {
 	r := sample()
 	for name, write := range map[string]func(io.Writer) error{"table": r.WriteTable, "json": r.WriteJSON, "svg": r.WriteSVG, "html": r.WriteHTML} {
 		if err := write(brokenWriter{}); !errors.Is(err, io.ErrShortWrite) {

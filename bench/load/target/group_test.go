@@ -54,14 +54,14 @@ func group(t *testing.T, endpoints []Endpoint) *Group {
 
 // TestMembersThatGetNoLoadAreCounted: the load goes to one, and the sum is over all
 // that live.
-func TestMembersThatGetNoLoadAreCounted(t *testing.T) {
+func TestMembersWithoutLoadAreCounted(t *testing.T) {
 	var nodes string
 	a := member(t, "run_id:a\r\nredis_version:1\r\nused_cpu_sys:1\r\nused_cpu_user:2\r\nused_memory_rss:1000\r\n", &nodes)
 	b := member(t, "run_id:b\r\nredis_version:2\r\nused_cpu_sys:3\r\nused_cpu_user:4\r\nused_memory_rss:500\r\n", &nodes)
-	copied := member(t, "run_id:c\r\nredis_version:2\r\nrole:slave\r\nused_cpu_sys:5\r\nused_cpu_user:6\r\nused_memory_rss:50\r\n", &nodes)
+	replica := member(t, "run_id:c\r\nredis_version:2\r\nrole:slave\r\nused_cpu_sys:5\r\nused_cpu_user:6\r\nused_memory_rss:50\r\n", &nodes)
 	nodes = fmt.Sprintf("id1 %s@1,host master - 0 0 1 connected 0-1\nid2 %s@1 myself,master - 0 0 1 connected\nid3 %s@2 slave id1 0 0 1 connected\n"+
 		"id4 127.0.0.1:1@2 master - 0 0 1 connected\nid5 127.0.0.1:2@2 master,fail - 0 0 1 disconnected\nid6 :0@0 master,noaddr - 0 0 1 disconnected\n",
-		a.Addr, b.Addr, copied.Addr)
+		a.Addr, b.Addr, replica.Addr)
 	g := group(t, endpointsOf(a))
 	if g.Addr() != a.Addr || g.Version() != "redis 1, redis 2" || len(g.Servers) != 3 || g.Source() != SourceInfo {
 		t.Fatalf("%+v", g)
@@ -79,7 +79,7 @@ func TestMembersThatGetNoLoadAreCounted(t *testing.T) {
 	if n, err := g.Keys(); err != nil || !slices.Equal(n, []int64{42, 42}) {
 		t.Errorf("%v %v", n, err)
 	}
-	if err := g.Flush(); err != nil || len(copied.Commands("FLUSHALL")) != 0 || len(b.Commands("FLUSHALL")) != 1 {
+	if err := g.Flush(); err != nil || len(replica.Commands("FLUSHALL")) != 0 || len(b.Commands("FLUSHALL")) != 1 {
 		t.Errorf("%v", err)
 	}
 }
@@ -168,7 +168,7 @@ func TestControlRepliesAreBounded(t *testing.T) {
 
 // TestClusterIsFormedMeasuredAndEnds also looks at what a Redis Cluster says that
 // others are to say like it.
-func TestClusterIsFormedMeasuredAndEnds(t *testing.T) {
+func TestClusterLifecycle(t *testing.T) {
 	requireRedis(t)
 	ctx := context.Background()
 	c, err := StartCluster(ctx, "cluster", "redis-server", 50)

@@ -32,15 +32,15 @@ func TestMain(m *testing.M) {
 // the directory beside its own; it is given that place, its port and its own
 // directory, and keeps the rest for the test to see.
 func node(args []string) error {
-	place, port, dir := args[0], args[1], args[2]
+	sharedDir, port, dir := args[0], args[1], args[2]
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
-	if _, err := os.ReadDir(place); err != nil {
+	if _, err := os.ReadDir(sharedDir); err != nil {
 		return err
 	}
 	joined := strings.Join(args[3:], " ") + os.Getenv("TROUPE_PORT")
-	if err := os.WriteFile(filepath.Join(place, port), []byte(joined), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(sharedDir, port), []byte(joined), 0o600); err != nil {
 		return err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:"+port)
@@ -55,14 +55,14 @@ func node(args []string) error {
 			if err != nil {
 				return
 			}
-			go serveNode(c, place)
+			go serveNode(c, sharedDir)
 		}
 	}()
 	<-stop
 	return nil
 }
 
-func serveNode(c net.Conn, place string) {
+func serveNode(c net.Conn, sharedDir string) {
 	defer c.Close()
 	r := bufio.NewReader(c)
 	for {
@@ -74,18 +74,18 @@ func serveNode(c net.Conn, place string) {
 		for _, w := range v.([]any) {
 			text.WriteString(w.(string) + " ")
 		}
-		answer := "-ERR no\r\n"
+		reply := "-ERR no\r\n"
 		switch strings.TrimSpace(text.String()) {
 		case "PING":
-			answer = "+PONG\r\n"
+			reply = "+PONG\r\n"
 		case "INFO":
-			answer = bulk(fmt.Sprintf("process_id:%d\r\n", os.Getpid()))
+			reply = bulk(fmt.Sprintf("process_id:%d\r\n", os.Getpid()))
 		case "CLUSTER INFO":
-			answer = bulk("cluster_state:ok\r\n")
+			reply = bulk("cluster_state:ok\r\n")
 		case "CLUSTER SLOTS":
-			answer = dealSlots(place)
+			reply = assignSlots(sharedDir)
 		}
-		if _, err := c.Write([]byte(answer)); err != nil {
+		if _, err := c.Write([]byte(reply)); err != nil {
 			return
 		}
 	}
@@ -95,8 +95,8 @@ func serveNode(c net.Conn, place string) {
 const moveFor = time.Second
 
 // dealSlots gives each member a slot, the last one all that are left.
-func dealSlots(place string) string {
-	members, err := os.ReadDir(place)
+func assignSlots(sharedDir string) string {
+	members, err := os.ReadDir(sharedDir)
 	if err != nil {
 		return "-ERR " + err.Error() + "\r\n"
 	}
@@ -116,12 +116,12 @@ func dealSlots(place string) string {
 	return text
 }
 
-func TestNodesOfAnyProgramAreStartedAndEnd(t *testing.T) {
+func TestStartNodesLifecycle(t *testing.T) {
 	t.Setenv("TROUPE_PORT", "from-the-environment")
-	place := t.TempDir()
+	sharedDir := t.TempDir()
 	launch := Launch{
 		Program: os.Args[0],
-		Args:    []string{asNode, place, "{port}", "{dir}", "{gossip-port}", "{actor-port}/{peer-port}", "{join}", "{nodes}"},
+		Args:    []string{asNode, sharedDir, "{port}", "{dir}", "{gossip-port}", "{actor-port}/{peer-port}", "{join}", "{nodes}"},
 	}
 	s, err := StartNodes(context.Background(), "target", launch, 3)
 	if err != nil {
@@ -139,7 +139,7 @@ func TestNodesOfAnyProgramAreStartedAndEnd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		told, err := os.ReadFile(filepath.Join(place, port))
+		told, err := os.ReadFile(filepath.Join(sharedDir, port))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,7 +51,7 @@ func attach(t *testing.T, addr string, pid int) *Server {
 	return s
 }
 
-func TestPeerIsMeasuredAndEnds(t *testing.T) {
+func TestPeerLifecycle(t *testing.T) {
 	requireRedis(t)
 	p, err := StartPeer(context.Background(), "peer", "redis-server", 50)
 	if err != nil {
@@ -90,7 +90,7 @@ func TestPeerIsMeasuredAndEnds(t *testing.T) {
 	}
 }
 
-func TestPeerThatEndsAtOnceShowsItsOutput(t *testing.T) {
+func TestPeerThatExitsEarlyShowsItsOutput(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "redis-server")
 	if err := os.WriteFile(path, []byte("#!/bin/sh\necho bad luck\nexit 1\n"), 0o755); err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestPeerThatEndsAtOnceShowsItsOutput(t *testing.T) {
 
 // TestPIDOfAnotherProcessIsNotBelieved: INFO names a process that lives but
 // does not hold the port, as a server in a container would.
-func TestPIDOfAnotherProcessIsNotBelieved(t *testing.T) {
+func TestPIDOfAnotherProcessIsIgnored(t *testing.T) {
 	server := infoServer(t, "# Server\r\nredis_version:9\r\nprocess_id:1\r\nused_cpu_sys:1.5\r\nused_cpu_user:2.25\r\nused_memory_rss:4096\r\n")
 	s := attach(t, server.Addr, 0)
 	if s.PID != 0 || s.Source != SourceInfo || s.Version != "redis 9" {
@@ -137,7 +137,7 @@ func TestOwnProcessIsFound(t *testing.T) {
 	}
 }
 
-func TestServerThatTellsNothing(t *testing.T) {
+func TestServerWithEmptyInfo(t *testing.T) {
 	s := attach(t, infoServer(t, "").Addr, 0)
 	m, err := s.Meter()
 	if s.Source != SourceNone || err != nil || s.CPU(m, m) != 0 {

@@ -22,7 +22,7 @@ func keys(commands [][]string) (all []string) {
 
 // TestTaggedRequestsLieInOneSlot looks at each request of a pipeline by itself:
 // all keys of one have one slot, requests differ, and no key is there twice.
-func TestTaggedRequestsLieInOneSlot(t *testing.T) {
+func TestTaggedRequestsUseOneSlot(t *testing.T) {
 	for name, wantKeys := range map[string]int{"MSET": 10, "MGET": 10, "SUNION": 2, "EXEC": 4, "EVAL": 2} {
 		w, err := ByName(name, shape)
 		if err != nil {
@@ -32,7 +32,7 @@ func TestTaggedRequestsLieInOneSlot(t *testing.T) {
 		tpl := Compile(w.Request, 20)
 		buf := bytes.Clone(tpl.Bytes)
 		tpl.Patch(buf, shape.Sources(0, 1))
-		commands := words(t, buf)
+		commands := parseCommands(t, buf)
 		slots := map[uint16]bool{}
 		for i := range tpl.Requests {
 			request := keys(commands[i*len(w.Request) : (i+1)*len(w.Request)])
@@ -54,7 +54,7 @@ func TestTaggedRequestsLieInOneSlot(t *testing.T) {
 }
 
 // TestTaggedReadsHitWhatIsPrefilled for the one that must.
-func TestTaggedReadsHitWhatIsPrefilled(t *testing.T) {
+func TestTaggedReadsHitPrefilledKeys(t *testing.T) {
 	w, err := ByName("MGET", shape)
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestTaggedReadsHitWhatIsPrefilled(t *testing.T) {
 	buf := bytes.Clone(fill.Bytes)
 	fill.Patch(buf, from)
 	there := map[string]bool{}
-	for _, k := range keys(words(t, buf)) {
+	for _, k := range keys(parseCommands(t, buf)) {
 		there[k] = true
 	}
 	if len(there) != int(shape.Keys) {
@@ -75,7 +75,7 @@ func TestTaggedReadsHitWhatIsPrefilled(t *testing.T) {
 	tpl := Compile(w.Request, 50)
 	buf = bytes.Clone(tpl.Bytes)
 	tpl.Patch(buf, shape.Sources(0, 2))
-	for _, k := range keys(words(t, buf)) {
+	for _, k := range keys(parseCommands(t, buf)) {
 		if !there[k] {
 			t.Fatalf("%s was not written", k)
 		}
@@ -84,7 +84,7 @@ func TestTaggedReadsHitWhatIsPrefilled(t *testing.T) {
 
 // TestKeyIsWhereTheRequestGoes: the key that a workload names is the one of its
 // request with the same number, and the only one where no tag binds several.
-func TestKeyIsWhereTheRequestGoes(t *testing.T) {
+func TestRoutingKeyAppearsInRequest(t *testing.T) {
 	for _, name := range Names() {
 		w, err := ByName(name, shape)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 var shape = Shape{Keys: 1000, Collections: 7, ValueSize: 5, Seed: 1}
 
 // words reads RESP commands back, so that templates are judged by what they say.
-func words(t *testing.T, b []byte) [][]string {
+func parseCommands(t *testing.T, b []byte) [][]string {
 	t.Helper()
 	var out [][]string
 	line := func() string {
@@ -71,16 +71,16 @@ func TestTemplateIsPatchedInPlace(t *testing.T) {
 		{"HSET", "h:000000000003", "f:999999999998", "__rand_other"},
 		{"HSET", "h:000000000007", "f:999999999999", "__rand_other"},
 	}
-	if got := words(t, buf); !slices.EqualFunc(got, want, slices.Equal) {
+	if got := parseCommands(t, buf); !slices.EqualFunc(got, want, slices.Equal) {
 		t.Fatalf("%q", got)
 	}
 	from[CollectionSpace] = NewSequence(1)
 	from[KeySpace] = listed{3, 3}.source() // shorter numbers must wipe the longer ones
 	tpl.Patch(buf, from)
-	if got := words(t, buf)[0][2]; got != "f:000000000003" {
+	if got := parseCommands(t, buf)[0][2]; got != "f:000000000003" {
 		t.Fatalf("%q", got)
 	}
-	if words(t, tpl.Bytes)[0][1] != "h:000000000000" {
+	if parseCommands(t, tpl.Bytes)[0][1] != "h:000000000000" {
 		t.Fatal("the template itself was changed")
 	}
 	if tpl.Requests != 2 || tpl.Replies != 2 {
@@ -125,7 +125,7 @@ func TestEveryWorkloadIsWellFormed(t *testing.T) {
 		if strings.Contains(string(buf), "__rand_") {
 			t.Errorf("%s: a placeholder is left in %q", name, buf)
 		}
-		if got := words(t, buf); len(got) != tpl.Replies || got[len(got)-1][0] != name {
+		if got := parseCommands(t, buf); len(got) != tpl.Replies || got[len(got)-1][0] != name {
 			t.Errorf("%s: %q", name, got)
 		}
 		if w.MustHit && w.Prefill == nil {
@@ -137,7 +137,7 @@ func TestEveryWorkloadIsWellFormed(t *testing.T) {
 	}
 }
 
-func TestUnknownWorkloadNamesTheKnown(t *testing.T) {
+func TestUnknownWorkloadListsAlternatives(t *testing.T) {
 	_, err := ByName("FROB", shape)
 	if err == nil || !strings.Contains(err.Error(), "SUNION") {
 		t.Fatalf("%v", err)
@@ -170,7 +170,7 @@ func TestZipfStaysInBounds(t *testing.T) {
 
 // TestZipfFollowsItsLaw compares the shares of the first ranks with the exact
 // ones; the seed is fixed, so the outcome is too.
-func TestZipfFollowsItsLaw(t *testing.T) {
+func TestZipfDistribution(t *testing.T) {
 	const n, draws = 100, 200_000
 	for _, skew := range []float64{0.5, 0.99, 1, 1.5} {
 		total := 0.0
@@ -208,7 +208,7 @@ func TestSourcesAreReproducible(t *testing.T) {
 	}
 }
 
-func TestSequenceCoversEveryNumberAndBeginsAgain(t *testing.T) {
+func TestSequenceWrapsAround(t *testing.T) {
 	s := NewSequence(5)
 	for i := range uint64(12) {
 		if got := s.Next(); got != i%5 {
@@ -217,7 +217,7 @@ func TestSequenceCoversEveryNumberAndBeginsAgain(t *testing.T) {
 	}
 }
 
-func TestValueHasItsSizeAndSeed(t *testing.T) {
+func TestValueIsSizedAndDeterministic(t *testing.T) {
 	if v := shape.Value(); len(v) != 5 || v != shape.Value() {
 		t.Fatalf("%q", v)
 	}
@@ -240,7 +240,7 @@ func BenchmarkPatch(b *testing.B) {
 	}
 }
 
-func TestCustomCommandsAreTypedAsInRedisCLI(t *testing.T) {
+func TestCustomCommandsUseRedisCLIQuoting(t *testing.T) {
 	shape := Shape{Keys: 10, Collections: 1, ValueSize: 3}
 	w, err := Custom(`  SETRANGE key:__rand_int__ 0 "two words" `, shape)
 	if err != nil {

@@ -54,11 +54,11 @@ func (l *list) values() []string {
 
 // cluster is runners in one process; their network may cut some off.
 type cluster struct {
-	t     *testing.T
-	mu    sync.Mutex
-	nodes map[uint64]*member
-	off   map[uint64]bool
-	lives uint64
+	t      *testing.T
+	mu     sync.Mutex
+	nodes  map[uint64]*member
+	off    map[uint64]bool
+	starts uint64
 }
 
 type member struct {
@@ -94,11 +94,11 @@ func (c *cluster) start(id uint64, fs *vfs.Memory, bootstrap bool) *member {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.lives++
+	c.starts++
 	m := &member{fs: fs, log: log, machine: &list{}, leaders: make(chan uint64, 1000)}
 	m.Runner, err = Start(Config{
 		Log: log, Bootstrap: bootstrap, Tick: 15 * time.Millisecond,
-		Node: consensus.Config{ID: id, Machine: m.machine, Seed: id<<32 + c.lives, SnapshotEvery: 40, KeepEntries: 10},
+		Node: consensus.Config{ID: id, Machine: m.machine, Seed: id<<32 + c.starts, SnapshotEvery: 40, KeepEntries: 10},
 		Send: func(to uint64, msg []byte) { c.send(id, to, msg) },
 		Observe: func(s consensus.Status) {
 			select {
@@ -118,7 +118,7 @@ func (c *cluster) start(id uint64, fs *vfs.Memory, bootstrap bool) *member {
 }
 
 // cutOff takes a node off the network, or back.
-func (c *cluster) cutOff(id uint64, off bool) {
+func (c *cluster) partition(id uint64, off bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.off[id] = off
@@ -126,7 +126,7 @@ func (c *cluster) cutOff(id uint64, off bool) {
 
 // kill ends a node as a loss of power does, and returns what is on its disk.
 func (c *cluster) kill(id uint64) *vfs.Memory {
-	c.cutOff(id, true)
+	c.partition(id, true)
 	m := c.nodes[id]
 	m.Stop()
 	return m.fs.AfterPowerLoss(id)
@@ -159,7 +159,7 @@ func (c *cluster) leader() (id uint64) {
 	return id
 }
 
-func soon(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), deadline)
 	t.Cleanup(cancel)
 	return ctx
@@ -168,16 +168,16 @@ func soon(t *testing.T) context.Context {
 // propose proposes until it is carried out, wherever the leader is.
 func (c *cluster) propose(data string) {
 	c.t.Helper()
-	c.wait(data, func() bool { return c.nodes[c.leader()].Propose(soon(c.t), []byte(data)) == nil })
+	c.wait(data, func() bool { return c.nodes[c.leader()].Propose(testContext(c.t), []byte(data)) == nil })
 }
 
 func (c *cluster) change(changes ...consensus.Change) {
 	c.t.Helper()
-	c.wait(fmt.Sprint(changes), func() bool { return c.nodes[c.leader()].ChangeConf(soon(c.t), changes...) == nil })
+	c.wait(fmt.Sprint(changes), func() bool { return c.nodes[c.leader()].ChangeConf(testContext(c.t), changes...) == nil })
 }
 
 // three starts a group of three voters.
-func three(t *testing.T) *cluster {
+func threeVoters(t *testing.T) *cluster {
 	c := newCluster(t)
 	c.start(1, vfs.NewMemory(), true)
 	c.propose("first")
@@ -197,7 +197,7 @@ func (c *cluster) equal(wanted []string) {
 }
 
 func TestKillAndRestart(t *testing.T) {
-	c := three(t)
+	c := threeVoters(t)
 	wanted := []string{"first"}
 	for round := range 3 {
 		id := c.leader()
@@ -230,22 +230,22 @@ func TestKillAndRestart(t *testing.T) {
 }
 
 func TestFollower(t *testing.T) {
-	c := three(t)
+	c := threeVoters(t)
 	lead := c.leader()
 	id := lead%3 + 1
 	f := c.nodes[id]
 	c.wait("the follower to know its leader", func() bool { return f.Status().Leader == lead })
-	var not *consensus.NotLeaderError
-	if err := f.Propose(soon(t), []byte("x")); !errors.As(err, &not) || not.Leader != lead {
+	var notLeader *consensus.NotLeaderError
+	if err := f.Propose(testContext(t), []byte("x")); !errors.As(err, &notLeader) || notLeader.Leader != lead {
 		t.Fatal(err)
 	}
-	if err := f.ChangeConf(soon(t), consensus.Change{Kind: consensus.Remove, ID: 1}); !errors.As(err, &not) {
+	if err := f.ChangeConf(testContext(t), consensus.Change{Kind: consensus.Remove, ID: 1}); !errors.As(err, &notLeader) {
 		t.Fatal(err)
 	}
 	for i := range 20 {
 		v := fmt.Sprint(i)
 		c.propose(v)
-		if err := f.ReadIndex(soon(t)); err != nil {
+		if err := f.ReadIndex(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		if all := f.machine.values(); !slices.Contains(all, v) {
@@ -254,7 +254,7 @@ func TestFollower(t *testing.T) {
 	}
 	c.wait("the follower to lead", func() bool {
 		if l := c.leader(); l != id {
-			_ = c.nodes[l].TransferLeader(soon(t), id)
+			_ = c.nodes[l].TransferLeader(testContext(t), id)
 			return false
 		}
 		return true
@@ -273,14 +273,14 @@ func TestFollower(t *testing.T) {
 
 // TestUnknown: a leader that is cut off cannot tell; the entry is replaced later.
 func TestUnknown(t *testing.T) {
-	c := three(t)
-	var not *consensus.NotLeaderError
+	c := threeVoters(t)
+	var notLeader *consensus.NotLeaderError
 	var old uint64
 	var err error
-	for ok := false; !ok; ok = !errors.As(err, &not) { // another may have taken over just now
-		c.cutOff(old, false)
+	for ok := false; !ok; ok = !errors.As(err, &notLeader) { // another may have taken over just now
+		c.partition(old, false)
 		old = c.leader()
-		c.cutOff(old, true)
+		c.partition(old, true)
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		err = c.nodes[old].Propose(ctx, []byte("in the dark"))
 		cancel()
@@ -289,24 +289,24 @@ func TestUnknown(t *testing.T) {
 		t.Fatal(err)
 	}
 	late := make(chan error, 1)
-	go func() { late <- c.nodes[old].Propose(soon(t), []byte("in the dark too")) }()
+	go func() { late <- c.nodes[old].Propose(testContext(t), []byte("in the dark too")) }()
 	c.propose("in the light")
-	c.cutOff(old, false)
+	c.partition(old, false)
 	// It may have stepped down before it was asked.
-	if err := <-late; !errors.Is(err, consensus.ErrDropped) && !errors.As(err, &not) {
+	if err := <-late; !errors.Is(err, consensus.ErrDropped) && !errors.As(err, &notLeader) {
 		t.Fatal(err)
 	}
 	c.equal([]string{"first", "in the light"})
 }
 
 func TestConcurrent(t *testing.T) {
-	c := three(t)
+	c := threeVoters(t)
 	lead := c.nodes[c.leader()]
 	before := lead.fs.Syncs()
 	var all sync.WaitGroup
 	for i := range 200 {
 		all.Go(func() {
-			ctx := soon(t)
+			ctx := testContext(t)
 			for id := uint64(0); ctx.Err() == nil && c.nodes[id%3+1].Propose(ctx, fmt.Append(nil, i)) != nil; id++ {
 			}
 		})
@@ -332,14 +332,14 @@ func TestFailure(t *testing.T) {
 		m := c.start(1, fs, true)
 		c.propose("a")
 		now.Store("sync", true)
-		if err := m.Propose(soon(t), []byte("b")); !errors.Is(err, ErrStopped) || !errors.Is(err, consensus.ErrUnknown) {
+		if err := m.Propose(testContext(t), []byte("b")); !errors.Is(err, ErrStopped) || !errors.Is(err, consensus.ErrUnknown) {
 			t.Fatal(err)
 		}
 		<-m.Done()
 		if !errors.Is(m.Err(), broken) {
 			t.Fatal(m.Err())
 		}
-		if err := m.Propose(soon(t), []byte("c")); !errors.Is(err, ErrStopped) {
+		if err := m.Propose(testContext(t), []byte("c")); !errors.Is(err, ErrStopped) {
 			t.Fatal(err)
 		}
 	})
@@ -347,7 +347,7 @@ func TestFailure(t *testing.T) {
 		c := newCluster(t)
 		m := c.start(1, vfs.NewMemory(), true)
 		c.leader()
-		if err := m.Propose(soon(t), []byte("panic")); !errors.Is(err, consensus.ErrUnknown) {
+		if err := m.Propose(testContext(t), []byte("panic")); !errors.Is(err, consensus.ErrUnknown) {
 			t.Fatal(err)
 		}
 		if <-m.Done(); m.Err() == nil {

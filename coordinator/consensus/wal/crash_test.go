@@ -85,7 +85,7 @@ func (m *model) step(l *Log) error {
 }
 
 // found tells which of the possible states the log holds.
-func (m *model) found(t *testing.T, l *Log) int {
+func (m *model) match(t *testing.T, l *Log) int {
 	t.Helper()
 	got := map[uint64]State{}
 	for _, id := range l.Groups() {
@@ -119,7 +119,7 @@ func TestCrashes(t *testing.T) {
 			}
 			l, err := Open(fs, Options{SegmentSize: int64(m.rnd.IntN(2000) + 100)})
 			if err == nil {
-				i := m.found(t, l)
+				i := m.match(t, l)
 				m.states = m.states[i : i+1]
 				later += min(i, 1)
 				cut += l.Stats().Truncated

@@ -71,7 +71,7 @@ func segments(t testing.TB, fs vfs.FS) []string {
 	return slices.DeleteFunc(names, func(n string) bool { return !strings.HasSuffix(n, segmentSuffix) })
 }
 
-func TestGroupsAreKeptApart(t *testing.T) {
+func TestGroupsAreIndependent(t *testing.T) {
 	dir, err := vfs.OpenOS(t.TempDir() + "/wal")
 	if err != nil {
 		t.Fatal(err)
@@ -149,7 +149,7 @@ func TestSnapshotsAndCompaction(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidUpdates(t *testing.T) {
 	l := open(t, vfs.NewMemory(), 0)
 	save(t, l, 1, Update{Entries: entries(1, 1, 5), Sync: true})
 	save(t, l, 1, Update{First: 3, Snapshot: &Snapshot{Index: 2}, Sync: true})
@@ -379,7 +379,7 @@ func TestDirectoryIsLocked(t *testing.T) {
 }
 
 // TestRecordsHavePlaces: a good record is none elsewhere.
-func TestRecordsHavePlaces(t *testing.T) {
+func TestRecordIsBoundToPosition(t *testing.T) {
 	b := appendRecord(make([]byte, 64), 5, 64, kindDrop, 9, nil)
 	if body := readRecord(b, 5, 64); len(body) != 2 || body[0] != kindDrop {
 		t.Fatal(body)

@@ -24,7 +24,7 @@ const (
 	maxModule = 500 // lines
 )
 
-func TestPageIsSmall(t *testing.T) {
+func TestAssetsAreSmall(t *testing.T) {
 	all := 0
 	err := fs.WalkDir(files, "page", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || strings.HasSuffix(path, ".txt") {
@@ -110,11 +110,11 @@ func TestAlerts(t *testing.T) {
 		{[]health.Finding{slow}, ""},
 		{nil, "ended slow"},
 	} {
-		news := a.update(step.found, now.Add(time.Duration(i)*alertDelay/2), true)
-		notifyAlerts(news, "shop", hook.URL, slog.New(slog.DiscardHandler))
+		changes := a.update(step.found, now.Add(time.Duration(i)*alertDelay/2), true)
+		notifyAlerts(changes, "shop", hook.URL, slog.New(slog.DiscardHandler))
 		if step.want == "" {
-			if len(news) > 0 {
-				t.Fatalf("step %d: %+v", i, news)
+			if len(changes) > 0 {
+				t.Fatalf("step %d: %+v", i, changes)
 			}
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // TestDrainHasOneBar: the shards of a node leave one after the other, and the time left is that of all of them.
-func TestDrainHasOneBar(t *testing.T) {
+func TestDrainIsOneTask(t *testing.T) {
 	var p taskTracker
 	began := time.Now()
 	look := func(second int, sent int64) ([]task, string) { // of four shards with 1,000 keys each

@@ -11,14 +11,14 @@ import (
 )
 
 // three returns a cluster of three nodes that have four shards each, with copies of each other's.
-func three(copies int) *session.ClusterStatus {
-	st := &session.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: copies}}
+func threeNodes(replicationFactor int) *session.ClusterStatus {
+	st := &session.ClusterStatus{Quorum: true, Voters: []topology.MemberNumber{1, 2, 3}, ReplicationStatus: session.ReplicationStatus{ReplicationFactor: replicationFactor}}
 	for i := range 12 {
 		st.Shards = append(st.Shards, session.ShardStatus{Shard: i, Primary: topology.MemberNumber(i%3 + 1), Up: true})
 	}
 	for i, name := range []string{"a", "b", "c"} {
 		n := session.NodeStatus{Number: topology.MemberNumber(i + 1), Name: name, State: "up", NodeData: session.NodeData{Shards: 4}}
-		if copies > 1 {
+		if replicationFactor > 1 {
 			n.InSync = []topology.MemberNumber{topology.MemberNumber((i+1)%3 + 1)}
 		}
 		st.Nodes = append(st.Nodes, n)
@@ -27,14 +27,14 @@ func three(copies int) *session.ClusterStatus {
 }
 
 // die makes the second node stop answering.
-func die(st *session.ClusterStatus) {
+func failSecondNode(st *session.ClusterStatus) {
 	st.Nodes[1].State, st.Nodes[1].LastHeartbeat = session.Unreachable, 98_000
 	for i := range st.Shards {
 		st.Shards[i].Up = st.Shards[i].Primary != 2
 	}
 }
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	for name, c := range map[string]struct {
 		copies int
 		change func(*session.ClusterStatus)
@@ -54,12 +54,12 @@ func TestJudge(t *testing.T) {
 		}, OK,
 			[]string{"on 2 of 2 nodes", "Any one node may stop"}, ""},
 		"each key once":       {1, func(*session.ClusterStatus) {}, OK, []string{"Nothing needs you", "held once"}, "CONFIG SET replication-factor 2"},
-		"died, with a copy":   {2, die, Critical, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
-		"died, without":       {1, die, Critical, []string{"4 of 12 shards", "only there"}, "TROUPE REMOVE b"},
-		"died, with a disk":   {1, func(st *session.ClusterStatus) { die(st); st.Nodes[1].OnDisk = true }, Critical, []string{"Start it again", "disk"}, "TROUPE REMOVE b"},
-		"died, with its copy": {2, func(st *session.ClusterStatus) { die(st); st.Nodes[2].State = session.Unreachable }, Critical, []string{"No node that has a copy"}, ""},
+		"died, with a copy":   {2, failSecondNode, Critical, []string{"4 of 12 shards do not answer", "b stopped answering 2 s ago", "c takes over", "nothing for you to do"}, ""},
+		"died, without":       {1, failSecondNode, Critical, []string{"4 of 12 shards", "only there"}, "TROUPE REMOVE b"},
+		"died, with a disk":   {1, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[1].OnDisk = true }, Critical, []string{"Start it again", "disk"}, "TROUPE REMOVE b"},
+		"died, with its copy": {2, func(st *session.ClusterStatus) { failSecondNode(st); st.Nodes[2].State = session.Unreachable }, Critical, []string{"No node that has a copy"}, ""},
 		"gone": {2, func(st *session.ClusterStatus) {
-			die(st)
+			failSecondNode(st)
 			st.Nodes[1].Shards = 0
 			for i := range st.Shards {
 				if st.Shards[i].Primary == 2 {
@@ -69,10 +69,10 @@ func TestJudge(t *testing.T) {
 		}, Warn, []string{"b is gone. All data is served."}, "TROUPE REMOVE b"},
 		"more nodes than shards": {2, func(st *session.ClusterStatus) { st.Shards = st.Shards[:2] }, Warn, []string{"1 of 3 can serve no keys", "--shards"}, ""},
 		"a copy lacks":           {2, func(st *session.ClusterStatus) { st.Nodes[0].InSync = nil }, Warn, []string{"4 shards are held only once", "by themselves"}, ""},
-		"no majority":            {2, func(st *session.ClusterStatus) { die(st); st.Quorum = false }, Critical, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
+		"no majority":            {2, func(st *session.ClusterStatus) { failSecondNode(st); st.Quorum = false }, Critical, []string{"lost touch with most", "b"}, "TROUPE RECOVER"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			st := three(c.copies)
+			st := threeNodes(c.copies)
 			c.change(st)
 			if strings.HasPrefix(c.cure, "TROUPE REMOVE") { // Only a node that is down can be removed.
 				st.Nodes[1].State = topology.Down.String()
@@ -91,7 +91,7 @@ func TestJudge(t *testing.T) {
 }
 
 // TestRest: nothing is copied in the place of a node that rests, and nobody is told otherwise.
-func TestRest(t *testing.T) {
+func TestGracefulRestart(t *testing.T) {
 	for _, state := range []topology.State{topology.Leaving, topology.Down} {
 		d := &topology.Topology{Slots: topology.EvenSlots(3), ReplicationFactor: 2, Voters: []topology.MemberNumber{1, 2, 3}}
 		for i, name := range []string{"a", "b", "c"} {
@@ -141,7 +141,7 @@ func TestVitals(t *testing.T) {
 	} {
 		n := node{Number: 2, MemoryLimit: 1000, History: stats.Series{Step: 1, Samples: []stats.Sample{{Values: stats.Values{stats.Memory: 91, stats.Clients: 9000, stats.CPU: 0.3}}}}}
 		change(&n)
-		if f := Evaluate(&Cluster{Status: three(2), Nodes: []node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]; !strings.Contains(f.Summary, want) {
+		if f := Evaluate(&Cluster{Status: threeNodes(2), Nodes: []node{n, {Number: 1}, {Number: 3}}, Now: 100_000})[0]; !strings.Contains(f.Summary, want) {
 			t.Errorf("got %+v, want %s", f, want)
 		}
 	}
@@ -193,14 +193,14 @@ func TestJournal(t *testing.T) {
 	}
 }
 
-func TestMayStop(t *testing.T) {
+func TestStopAdvice(t *testing.T) {
 	for want, change := range map[string]func(*session.ClusterStatus){
 		"Any node may be stopped now.": func(*session.ClusterStatus) {},
-		"Stop no other node now.":      die,
+		"Stop no other node now.":      failSecondNode,
 		"Stop no node now.":            func(st *session.ClusterStatus) { st.Nodes[2].InSync = nil },
 		"Do not switch off a.":         func(st *session.ClusterStatus) { st.Voters = []topology.MemberNumber{1} },
 	} {
-		st := three(2)
+		st := threeNodes(2)
 		change(st)
 		if summary, why := StopAdvice(&Cluster{Status: st}); summary != want {
 			t.Errorf("got %s (%s), want %s", summary, why, want)
@@ -209,8 +209,8 @@ func TestMayStop(t *testing.T) {
 }
 
 // TestVerdictNamesEverything checks that a problem does not hide the same or another problem on a different node.
-func TestVerdictNamesEverything(t *testing.T) {
-	st := three(2)
+func TestFindingsCoverAllNodes(t *testing.T) {
+	st := threeNodes(2)
 	for i, name := range []string{"d", "e"} {
 		st.Nodes = append(st.Nodes, session.NodeStatus{Number: topology.MemberNumber(4 + i), Name: name, State: "down"})
 	}

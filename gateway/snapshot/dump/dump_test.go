@@ -60,7 +60,7 @@ func TestReadAllOrNothing(t *testing.T) {
 }
 
 // TestFileStays: a write that fails, or is not wanted any more, leaves the old file and nothing else.
-func TestFileStays(t *testing.T) {
+func TestFailedWriteKeepsOldFile(t *testing.T) {
 	dir := t.TempDir()
 	f := dump.NewFile(dir, "dump.rdb")
 	text := func(text string, err error) func(io.Writer) error {

@@ -10,14 +10,14 @@ import (
 // What rules mean is compared with a redis-server in bench/conformance. These tests are of the stored form.
 
 func tableOf(t testing.TB, names ...string) *command.Table {
-	var rows []*command.Spec
+	var specs []*command.Spec
 	for _, name := range names {
-		rows = append(rows, &command.Spec{
+		specs = append(specs, &command.Spec{
 			Name: name, Group: command.GroupString, Since: "1.0.0", Summary: name, Complexity: "O(1)", Arity: 2,
 			ACL: command.CatString, Route: command.RouteSingle, Keys: command.Key1(command.RO | command.Access),
 		})
 	}
-	table, err := command.NewTable(rows)
+	table, err := command.NewTable(specs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func FuzzStored(f *testing.F) {
 }
 
 // While a cluster is upgraded, an older node must not lose rules for commands that it does not know.
-func TestRulesOfANewerVersion(t *testing.T) {
+func TestRulesFromNewerVersionArePreserved(t *testing.T) {
 	older, newer := tableOf(t, "get", "type"), tableOf(t, "get", "type", "new")
 	_, d := draftOf(t, newer, Stored{})
 	_ = d.Set("u", []string{"+@all", "-new"})
@@ -73,7 +73,7 @@ func TestRulesOfANewerVersion(t *testing.T) {
 }
 
 // A node may miss the epoch in which a user was gone. Its clients must not become the next user of that name.
-func TestAUserThatIsMadeAgain(t *testing.T) {
+func TestRecreatedUserIsDistinct(t *testing.T) {
 	table := tableOf(t, "get")
 	_, d := draftOf(t, table, Stored{})
 	_ = d.Set("u", nil)
@@ -86,7 +86,7 @@ func TestAUserThatIsMadeAgain(t *testing.T) {
 	}
 }
 
-func TestExpensiveRulesAreRefused(t *testing.T) {
+func TestExpensiveRulesAreRejected(t *testing.T) {
 	_, d := draftOf(t, tableOf(t, "get"), Stored{})
 	long := strings.Repeat("a", maxRuleBytes)
 	for _, rule := range []string{"(" + strings.Repeat("~a ", maxRules) + "~a)", "~" + long} {

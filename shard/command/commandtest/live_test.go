@@ -36,15 +36,15 @@ func TestLiveGetKeys(t *testing.T) {
 	})
 	rapid.Check(t, func(rt *rapid.T) {
 		info := rapid.SampledFrom(withKeys).Draw(rt, "command")
-		words := []string{"COMMAND", "GETKEYSANDFLAGS"}
+		args := []string{"COMMAND", "GETKEYSANDFLAGS"}
 		if info.Parent != nil {
-			words = append(words, info.Parent.Name)
+			args = append(args, info.Parent.Name)
 		}
-		words = append(words, info.Name)
-		words = append(words, rapid.SliceOfN(word, 0, 12).Draw(rt, "args")...)
-		want := string(s.raw(words...))
-		if got := string(answer(table, 2, words)); got != want {
-			rt.Fatalf("%q:\n got  %q\n want %q", words, got, want)
+		args = append(args, info.Name)
+		args = append(args, rapid.SliceOfN(word, 0, 12).Draw(rt, "args")...)
+		want := string(s.raw(args...))
+		if got := string(dispatch(table, 2, args)); got != want {
+			rt.Fatalf("%q:\n got  %q\n want %q", args, got, want)
 		}
 	})
 }

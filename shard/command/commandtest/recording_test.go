@@ -21,14 +21,14 @@ func TestRewrite(t *testing.T) {
 	if got := string(s.raw("INFO", "server")); !strings.Contains(got, "redis_version:"+wantVersion+"\r\n") {
 		t.Fatalf("the redis-server installed is not %s", wantVersion)
 	}
-	s.ask("HELLO", "3")
-	writeFile(t, "testdata/command_info.txt", InfoRecording(s.ask("COMMAND")).String())
-	writeFile(t, "testdata/command_docs.txt", DocsRecording(s.ask("COMMAND", "DOCS")).String())
+	s.do("HELLO", "3")
+	writeFile(t, "testdata/command_info.txt", InfoRecording(s.do("COMMAND")).String())
+	writeFile(t, "testdata/command_docs.txt", DocsRecording(s.do("COMMAND", "DOCS")).String())
 	var b strings.Builder
 	for _, proto := range []string{"2", "3"} {
-		s.ask("HELLO", proto)
-		for _, words := range questions() {
-			fmt.Fprintf(&b, "%s %s\n%q\n", proto, quoteWords(words), maskNotes(string(s.raw(words...))))
+		s.do("HELLO", proto)
+		for _, args := range requests() {
+			fmt.Fprintf(&b, "%s %s\n%q\n", proto, quoteArgs(args), maskNotes(string(s.raw(args...))))
 		}
 	}
 	writeFile(t, transcript, b.String())
@@ -38,9 +38,9 @@ func TestRewrite(t *testing.T) {
 // line of question and a line of answer each. The notes of key specs are cut out.
 const transcript = "testdata/transcript.txt"
 
-func quoteWords(words []string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
+func quoteArgs(args []string) string {
+	quoted := make([]string, len(args))
+	for i, word := range args {
 		quoted[i] = strconv.QuoteToASCII(word)
 	}
 	return strings.Join(quoted, " ")
@@ -89,21 +89,21 @@ func TestImpliedCategories(t *testing.T) {
 }
 
 // complaints stands in for a test, to see what CompareRecorded complains about.
-type complaints struct {
+type errorRecorder struct {
 	testing.TB
 	texts []string
 }
 
-func (c *complaints) Helper() {}
-func (c *complaints) Errorf(format string, args ...any) {
+func (c *errorRecorder) Helper() {}
+func (c *errorRecorder) Errorf(format string, args ...any) {
 	c.texts = append(c.texts, fmt.Sprintf(format, args...))
 }
 
 func TestCompareRecordedFindsDifferences(t *testing.T) {
-	get := rowNamed(t, "get")
+	get := specNamed(t, "get")
 	get.Arity = 3
 	own := &command.Spec{Name: "perform", Arity: 1}
-	object := rowNamed(t, "object")
+	object := specNamed(t, "object")
 	object.Subs = object.Subs[:1] // a part of a container is no difference
 	table, err := command.NewTable([]*command.Spec{get, own, object})
 	if err != nil {
@@ -118,7 +118,7 @@ func TestCompareRecordedFindsDifferences(t *testing.T) {
 		{map[string]string{"get": "a test", "perform": "ours", "object": "?"}, []string{"object does not differ"}},
 		{map[string]string{"get": "a test", "perform": "ours", "set": "?"}, []string{"set is listed"}},
 	} {
-		got := &complaints{TB: t}
+		got := &errorRecorder{TB: t}
 		CompareRecorded(got, table, c.allowed)
 		if !slices.EqualFunc(got.texts, c.want, strings.HasPrefix) {
 			t.Errorf("allowed %v: complaints %q, want those that begin with %q", c.allowed, got.texts, c.want)
@@ -126,7 +126,7 @@ func TestCompareRecordedFindsDifferences(t *testing.T) {
 	}
 }
 
-func rowNamed(t *testing.T, name string) *command.Spec {
+func specNamed(t *testing.T, name string) *command.Spec {
 	t.Helper()
 	for _, spec := range Specs(t) {
 		if spec.Name == name {
@@ -138,9 +138,9 @@ func rowNamed(t *testing.T, name string) *command.Spec {
 }
 
 // answer dispatches a COMMAND question as a gateway does.
-func answer(table *command.Table, proto uint8, words []string) []byte {
-	args := make([][]byte, len(words))
-	for i, word := range words {
+func dispatch(table *command.Table, proto uint8, strs []string) []byte {
+	args := make([][]byte, len(strs))
+	for i, word := range strs {
 		args[i] = []byte(word)
 	}
 	w := &reply.Writer{Proto: proto}

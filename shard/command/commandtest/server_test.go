@@ -64,10 +64,10 @@ func dial(t *testing.T, addr string) *server {
 }
 
 // raw sends a command and gives the bytes of the answer.
-func (s *server) raw(words ...string) []byte {
+func (s *server) raw(args ...string) []byte {
 	s.t.Helper()
-	request := fmt.Sprintf("*%d\r\n", len(words))
-	for _, word := range words {
+	request := fmt.Sprintf("*%d\r\n", len(args))
+	for _, word := range args {
 		request += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
 	}
 	if _, err := io.WriteString(s.conn, request); err != nil {
@@ -103,9 +103,9 @@ func (s *server) read(into *bytes.Buffer) {
 	}
 }
 
-func (s *server) ask(words ...string) Value {
+func (s *server) do(args ...string) Value {
 	s.t.Helper()
-	v, err := ParseRESP(s.raw(words...))
+	v, err := ParseRESP(s.raw(args...))
 	if err != nil {
 		s.t.Fatal(err)
 	}

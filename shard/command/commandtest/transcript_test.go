@@ -11,24 +11,24 @@ import (
 )
 
 // questions are asked of redis-server when the transcript is recorded.
-func questions() [][]string {
+func requests() [][]string {
 	var all [][]string
-	for line := range strings.Lines(questionLines) {
-		if words := parseWords(line); len(words) > 0 {
-			all = append(all, words)
+	for line := range strings.Lines(requestLines) {
+		if args := parseArgs(line); len(args) > 0 {
+			all = append(all, args)
 		}
 	}
-	for _, line := range strings.Split(strings.TrimSpace(keyQuestions), "\n") {
-		words := parseWords(line)
-		all = append(all, slices.Concat([]string{"COMMAND", "GETKEYS"}, words),
-			slices.Concat([]string{"COMMAND", "GETKEYSANDFLAGS"}, words))
+	for _, line := range strings.Split(strings.TrimSpace(keyRequests), "\n") {
+		args := parseArgs(line)
+		all = append(all, slices.Concat([]string{"COMMAND", "GETKEYS"}, args),
+			slices.Concat([]string{"COMMAND", "GETKEYSANDFLAGS"}, args))
 	}
 	return all
 }
 
 // questionLines ask for forms and errors. None asks for sentences, which are
 // ours, or for an order, which redis-server does not keep.
-const questionLines = `
+const requestLines = `
 COMMAND COUNT
 COMMAND INFO get
 COMMAND INFO GET nosuch Config|GET config|nosuch a|b|c get|x mset "" |
@@ -60,7 +60,7 @@ mset
 `
 
 // keyQuestions are asked of GETKEYS and GETKEYSANDFLAGS.
-const keyQuestions = `
+const keyRequests = `
 nosuch a
 get
 get k
@@ -205,7 +205,7 @@ exec
 `
 
 // parseWords splits at spaces; words may be quoted as in Go.
-func parseWords(line string) (words []string) {
+func parseArgs(line string) (args []string) {
 	for _, word := range strings.Fields(strings.ReplaceAll(line, `" 1"`, `"\x201"`)) {
 		if strings.HasPrefix(word, `"`) {
 			unquoted, err := strconv.Unquote(word)
@@ -214,9 +214,9 @@ func parseWords(line string) (words []string) {
 			}
 			word = unquoted
 		}
-		words = append(words, word)
+		args = append(args, word)
 	}
-	return words
+	return args
 }
 
 // TestTranscript holds that every answer is redis-server's to the byte.
@@ -231,17 +231,17 @@ func TestTranscript(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
-	if want := 4 * len(questions()); len(lines) != want {
+	if want := 4 * len(requests()); len(lines) != want {
 		t.Fatalf("%d lines, not %d: record anew", len(lines), want)
 	}
 	for i := 0; i < len(lines); i += 2 {
 		proto, question, _ := strings.Cut(lines[i], " ")
-		words := parseWords(question)
+		args := parseArgs(question)
 		want, err := strconv.Unquote(lines[i+1])
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := maskNotes(string(answer(table, proto[0]-'0', words))); got != want {
+		if got := maskNotes(string(dispatch(table, proto[0]-'0', args))); got != want {
 			t.Errorf("RESP%s %s:\n got  %q\n want %q", proto, question, got, want)
 		}
 	}

@@ -8,15 +8,15 @@ import (
 )
 
 // keeper is a reader that keeps operations, and says nothing of them by itself.
-type keeper struct {
+type testReader struct {
 	*Reader
 	t    *testing.T
 	text []byte
 	end  uint64
 }
 
-func keep(t *testing.T, l *Log) *keeper {
-	k := &keeper{t: t}
+func newTestReader(t *testing.T, l *Log) *testReader {
+	k := &testReader{t: t}
 	k.Reader = l.AddReader(func(_ *Reader, records []byte, end uint64) {
 		k.end = end
 		if err := eachPart(records, func(p *Part) error {
@@ -33,11 +33,11 @@ func eachPart(records []byte, f func(p *Part) error) error {
 	return Each(records, func(r *Record) error { return r.Parts(f) })
 }
 
-func (l *Log) text(text string) uint64 { return l.append([]Part{{Operations: []byte(text)}}) }
+func (l *Log) appendText(text string) uint64 { return l.append([]Part{{Operations: []byte(text)}}) }
 
 // TestSafe: the log is safe as far as the slowest of its readers has it, and never less than
 // it was.
-func TestSafe(t *testing.T) {
+func TestCommitPosition(t *testing.T) {
 	l := New()
 	expect := func(want uint64) {
 		t.Helper()
@@ -45,13 +45,13 @@ func TestSafe(t *testing.T) {
 			t.Fatalf("safe up to %d, not %d", l.Committed(), want)
 		}
 	}
-	first := l.text("12345")
+	first := l.appendText("12345")
 	expect(first)
-	a := keep(t, l)
-	second := l.text("abc")
+	a := newTestReader(t, l)
+	second := l.appendText("abc")
 	expect(first)
-	b := keep(t, l)
-	third := l.text("de")
+	b := newTestReader(t, l)
+	third := l.appendText("de")
 	l.Flush()
 	if string(a.text) != "abcde" || a.end != third || string(b.text) != "de" || b.end != third {
 		t.Fatalf("readers have %q up to %d, and %q up to %d", a.text, a.end, b.text, b.end)
@@ -64,7 +64,7 @@ func TestSafe(t *testing.T) {
 	}
 	a.Commit(second)
 	expect(second)
-	c := keep(t, l)
+	c := newTestReader(t, l)
 	expect(second)
 	a.Close()
 	if expect(third); calls != 1 {
@@ -72,14 +72,14 @@ func TestSafe(t *testing.T) {
 	}
 	c.Close()
 	b.Close()
-	expect(l.text("more"))
+	expect(l.appendText("more"))
 }
 
 // TestChunks: records are given whole and in their order.
-func TestChunks(t *testing.T) {
+func TestRecordsAreDeliveredWhole(t *testing.T) {
 	l := New()
-	var given [][]byte
-	l.AddReader(func(_ *Reader, records []byte, _ uint64) { given = append(given, slices.Clone(records)) })
+	var delivered [][]byte
+	l.AddReader(func(_ *Reader, records []byte, _ uint64) { delivered = append(delivered, slices.Clone(records)) })
 	for i := range 100 {
 		size := chunkBytes / 9
 		if i == 50 {
@@ -92,7 +92,7 @@ func TestChunks(t *testing.T) {
 	}
 	l.Flush()
 	n := 0
-	for _, records := range given {
+	for _, records := range delivered {
 		if err := eachPart(records, func(p *Part) error {
 			i := n / 2
 			want := Part{Shard: 1, Epoch: 1, Seq: uint64(i + 1), Operations: p.Operations}
@@ -115,9 +115,9 @@ func TestChunks(t *testing.T) {
 
 // TestSagas: what a saga by messages changes on several shards is one record, made when the
 // first of them commits. What it has undone is in none.
-func TestSagas(t *testing.T) {
+func TestSagaIsOneRecord(t *testing.T) {
 	l := New()
-	k := keep(t, l)
+	k := newTestReader(t, l)
 	b := newBranches(l)
 	one, two := Saga{ID: 1, Attempt: 1}, Saga{ID: 1, Attempt: 2}
 	b.add(one, Part{Shard: 1, Operations: []byte("undone")})
@@ -127,7 +127,7 @@ func TestSagas(t *testing.T) {
 	b.add(two, Part{Shard: 2, Operations: []byte("b")})
 	b.add(two, Part{Shard: 1, Operations: []byte("c")})
 	at := b.end(two, 2, true)
-	l.text("later")
+	l.appendText("later")
 	if again := b.end(two, 1, true); at == 0 || again != at {
 		t.Errorf("the record is at %d and at %d", at, again)
 	}
@@ -182,7 +182,7 @@ func TestPreparedSagas(t *testing.T) {
 }
 
 // TestHeld: output waits in its order for the highest position before it.
-func TestHeld(t *testing.T) {
+func TestOutputQueue(t *testing.T) {
 	var h OutputQueue
 	h.Add([]byte("a"), 10)
 	h.Add([]byte("b"), 0)

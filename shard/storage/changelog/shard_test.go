@@ -14,7 +14,7 @@ import (
 )
 
 // rig is a shard with a log that is only safe when the test says so.
-type rig struct {
+type fixture struct {
 	*enginetest.Harness
 	log    *changelog.Log
 	reader *changelog.Reader
@@ -23,8 +23,8 @@ type rig struct {
 	seq    uint64
 }
 
-func newRig(t *testing.T) *rig {
-	r := &rig{log: changelog.New()}
+func newFixture(t *testing.T) *fixture {
+	r := &fixture{log: changelog.New()}
 	r.reader = r.log.AddReader(func(_ *changelog.Reader, records []byte, _ uint64) {
 		if err := changelog.Each(records, func(rec *changelog.Record) error {
 			return rec.Parts(func(p *changelog.Part) error {
@@ -47,7 +47,7 @@ func newRig(t *testing.T) *rig {
 }
 
 // after runs a command and returns which position its reply depends on.
-func (r *rig) after(args ...string) uint64 {
+func (r *fixture) after(args ...string) uint64 {
 	out := reply.Writer{Proto: reply.RESP2}
 	q := engine.Request{Cmd: r.Table.Lookup([]byte(args[0])), Out: &out, Now: r.Now}
 	if q.Cmd == nil {
@@ -65,8 +65,8 @@ func (r *rig) after(args ...string) uint64 {
 
 // TestDependence: the reply to a write depends on its record, and so does that to whoever
 // sees what was written, but nobody else's.
-func TestDependence(t *testing.T) {
-	r := newRig(t)
+func TestReplyDependencies(t *testing.T) {
+	r := newFixture(t)
 	expect := func(got, want uint64) {
 		t.Helper()
 		if got != want {
@@ -91,8 +91,8 @@ func TestDependence(t *testing.T) {
 }
 
 // TestCopy: whoever carries out the log's records has the shard's data.
-func TestCopy(t *testing.T) {
-	r := newRig(t)
+func TestRecordsReproduceShard(t *testing.T) {
+	r := newFixture(t)
 	for _, line := range []string{
 		"SET s 1", "INCR s", "APPEND s abc", "EXPIRE s 100", "HSET h f v", "HDEL h f", "RPUSH l a b c",
 		"LINSERT l BEFORE b x", "SADD set 1 2 3", "SADD set x", "ZADD z 1 a 2 b", "ZINCRBY z 5 a", "DEL set", "GET s",
@@ -113,12 +113,12 @@ func TestCopy(t *testing.T) {
 
 // TestReload: DEBUG RELOAD makes a small collection of a large one that has shrunk. The log must have that, or the next
 // patch does not fit.
-func TestReload(t *testing.T) {
-	r := newRig(t)
+func TestReloadLogsReencodedValues(t *testing.T) {
+	r := newFixture(t)
 	r.log.EnablePatches(1)
 	r.after("HSET", "h", "long", strings.Repeat("x", 100), "a", "1")
 	r.after("HDEL", "h", "long")
-	other := newRig(t)
+	other := newFixture(t)
 	other.after("HSET", "h", "a", "1")
 	reloaded := r.Engine.KS.NewReplacement(1)
 	if err := keyspace.NewImport(reloaded, shard.Makers()).Apply(keyspace.NewRecorder(other.Engine.KS).Drain()); err != nil {

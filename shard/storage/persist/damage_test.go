@@ -17,7 +17,7 @@ import (
 )
 
 // written returns a node that has worked and made checkpoints.
-func written(t *testing.T, seed uint64) *node {
+func populatedNode(t *testing.T, seed uint64) *node {
 	n := &node{t: t, rand: rand.New(rand.NewPCG(seed, 2)), fs: vfs.NewMemory()}
 	n.start()
 	for range 2 {
@@ -36,7 +36,7 @@ func written(t *testing.T, seed uint64) *node {
 
 // TestDamage: a bit that has changed anywhere is found, and the file and the place are named.
 func TestDamage(t *testing.T) {
-	n := written(t, 1)
+	n := populatedNode(t, 1)
 	if err := n.store.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -78,9 +78,9 @@ func TestDamage(t *testing.T) {
 }
 
 // await waits for what the store does by itself.
-func await(t *testing.T, what string, is func() bool) {
+func await(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !is(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("never came: ", what)
 		}
@@ -91,7 +91,7 @@ func await(t *testing.T, what string, is func() bool) {
 // it is there.
 func TestFullDisk(t *testing.T) {
 	for _, op := range []string{"write", "create", "truncate"} {
-		n := written(t, 3)
+		n := populatedNode(t, 3)
 		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
 		n.fs.SetFail(func(o, _ string) error {
 			if o == "write" || o == op {
@@ -99,17 +99,17 @@ func TestFullDisk(t *testing.T) {
 			}
 			return nil
 		})
-		safe := n.Log.Committed()
+		committed := n.Log.Committed()
 		for range 300 { // more than a segment
 			n.RandomOp()
 			n.Log.Flush()
 		}
-		if !n.store.Full() || n.Log.Committed() != safe {
-			t.Fatalf("full: %v, safe up to %d, not %d", n.store.Full(), n.Log.Committed(), safe)
+		if !n.store.Full() || n.Log.Committed() != committed {
+			t.Fatalf("full: %v, safe up to %d, not %d", n.store.Full(), n.Log.Committed(), committed)
 		}
 		n.fs.SetFail(nil)
 		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
-		n.safe = n.Log.Last()
+		n.committed = n.Log.Last()
 		old := n.store
 		n.fs = n.fs.AfterPowerLoss(1)
 		n.start()
@@ -120,7 +120,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 // TestNoRoomAhead: writes are refused before the disk is full.
-func TestNoRoomAhead(t *testing.T) {
+func TestPreallocationFailure(t *testing.T) {
 	n := &node{t: t, rand: rand.New(rand.NewPCG(1, 2)), fs: vfs.NewMemory()}
 	n.fs.SetFail(func(op, _ string) error {
 		if op == "reserve" {
@@ -154,7 +154,7 @@ func dropEnd(fs *vfs.Memory) {
 }
 
 func failSync(t *testing.T, dropped bool) {
-	n := written(t, 5)
+	n := populatedNode(t, 5)
 	await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
 	failed := false
 	n.fs.SetFail(func(op, _ string) error {
@@ -166,14 +166,14 @@ func failSync(t *testing.T, dropped bool) {
 	})
 	r := n.Log.AddReader(func(r *changelog.Reader, _ []byte, end uint64) { r.Commit(end) })
 	defer r.Close()
-	safe := n.Log.Committed()
+	committed := n.Log.Committed()
 	n.RandomOp()
-	for n.Log.Last() == safe {
+	for n.Log.Last() == committed {
 		n.RandomOp()
 	}
 	n.Log.Flush()
 	await(t, "the failure", n.store.Full)
-	if err := n.store.Sync(); !errors.Is(err, persist.ErrSyncFailed) || n.Log.Committed() != safe || !n.store.CheckpointDue(100, 1<<30) {
+	if err := n.store.Sync(); !errors.Is(err, persist.ErrSyncFailed) || n.Log.Committed() != committed || !n.store.CheckpointDue(100, 1<<30) {
 		t.Errorf("%v, safe up to %d of %d, due: %v", err, n.Log.Committed(), n.Log.Last(), n.store.CheckpointDue(100, 1<<30))
 	}
 	if dropped {
@@ -181,7 +181,7 @@ func failSync(t *testing.T, dropped bool) {
 	}
 	for again := true; again; again = errors.Is(n.store.Sync(), persist.ErrSyncFailed) { // a prepared saga may need the damaged part
 		if err := n.store.Checkpoint(t.Context(), n.Shards, func() uint64 {
-			if dropped && n.Log.Committed() != safe {
+			if dropped && n.Log.Committed() != committed {
 				t.Error("the log is safe before all shards are on the disk")
 			}
 			n.RandomOp() // sagas end
@@ -192,7 +192,7 @@ func failSync(t *testing.T, dropped bool) {
 	}
 	n.Log.Flush()
 	await(t, "the log to be safe again", func() bool { return n.Log.Committed() == n.Log.Last() && !n.store.Full() })
-	n.safe = n.Log.Last()
+	n.committed = n.Log.Last()
 	old := n.store
 	n.fs = n.fs.AfterPowerLoss(1)
 	n.start()
@@ -201,7 +201,7 @@ func failSync(t *testing.T, dropped bool) {
 
 // TestRepair: what is damaged is cut out, the rest is there, and the damaged files are kept.
 func TestRepair(t *testing.T) {
-	n := written(t, 7)
+	n := populatedNode(t, 7)
 	if err := n.store.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -221,13 +221,13 @@ func TestRepair(t *testing.T) {
 				b[n.rand.IntN(len(b))] ^= 1 << n.rand.IntN(8)
 			}
 			damaged.SetFile(name, b)
-			told, err := persist.Repair(damaged, true)
+			dryRun, err := persist.Repair(damaged, true)
 			if err != nil {
 				t.Fatal(err)
 			}
 			found, err := persist.Repair(damaged, false)
-			if err != nil || len(found) == 0 || found[0].File != name || !reflect.DeepEqual(found, told) {
-				t.Fatalf("%s: found %v, and before that %v, %v", name, found, told, err)
+			if err != nil || len(found) == 0 || found[0].File != name || !reflect.DeepEqual(found, dryRun) {
+				t.Fatalf("%s: found %v, and before that %v, %v", name, found, dryRun, err)
 			}
 			if kept, err := damaged.ReadFile(name + ".damaged"); err != nil || !bytes.Equal(kept, b) {
 				t.Errorf("%s: the damaged file is gone: %v", name, err)
@@ -250,7 +250,7 @@ func TestRepair(t *testing.T) {
 
 // TestSyncWhileWritesFail: what was written before a write failed is durable after a later sync, in all segments.
 func TestSyncWhileWritesFail(t *testing.T) {
-	n := written(t, 9)
+	n := populatedNode(t, 9)
 	n.store.SetPolicy(persist.Never)
 	for range 400 { // several segments that nobody has synced
 		n.RandomOp()
@@ -274,7 +274,7 @@ func TestSyncWhileWritesFail(t *testing.T) {
 	if err := n.store.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	n.safe = n.Log.Last()
+	n.committed = n.Log.Last()
 	old := n.store
 	n.fs = n.fs.AfterPowerLoss(4)
 	n.start()

@@ -33,8 +33,8 @@ type node struct {
 	*nodetest.Node
 	epoch uint64
 	// records are all that was ever in the log, by their ends, and safe is how far the node has said it to be safe.
-	records []records
-	safe    uint64
+	records   []records
+	committed uint64
 }
 
 type records struct {
@@ -55,8 +55,8 @@ func (n *node) start() {
 		n.t.Fatal(err)
 	}
 	n.store = store
-	if end := o.Log.Last(); end < n.safe {
-		n.t.Fatalf("the log ends at %d, and was safe up to %d", end, n.safe)
+	if end := o.Log.Last(); end < n.committed {
+		n.t.Fatalf("the log ends at %d, and was safe up to %d", end, n.committed)
 	}
 	n.records = slices.DeleteFunc(n.records, func(r records) bool { return r.end > o.Log.Last() })
 	o.Log.AddReader(func(r *changelog.Reader, data []byte, end uint64) {
@@ -77,7 +77,7 @@ func (n *node) start() {
 				n.t.Fatalf("shard %d has epoch %d, in %d", i, data.Epoch, n.epoch)
 			}
 			c.Engine.Adopt(data.KS, changelog.Retained, c.Now)
-		} else if n.safe > 0 {
+		} else if n.committed > 0 {
 			n.t.Fatalf("shard %d is gone", i)
 		}
 		c.Engine.Open(n.epoch)
@@ -147,7 +147,7 @@ func (n *node) check(found *persist.Restored, last uint64) {
 		}
 	}
 	all, prepared := n.expected(end)
-	if n.safe == 0 && len(found.Shards) < shards { // not even their opening was safe
+	if n.committed == 0 && len(found.Shards) < shards { // not even their opening was safe
 		return
 	}
 	for i, ks := range all {
@@ -194,10 +194,10 @@ func TestRestarts(t *testing.T) {
 				}
 			}
 			n.Log.Flush()
-			safe, old := n.Log.Committed(), n.store
+			committed, old := n.Log.Committed(), n.store
 			switch n.rand.IntN(3) {
 			case 0: // an orderly end
-				safe = n.Log.Last()
+				committed = n.Log.Last()
 				if err := n.store.Close(); err != nil {
 					t.Fatal(err)
 				}
@@ -208,7 +208,7 @@ func TestRestarts(t *testing.T) {
 				n.fs = n.fs.AfterProcessExit()
 				defer old.Close()
 			}
-			n.safe = safe
+			n.committed = committed
 			n.start()
 		}
 	}

@@ -9,14 +9,14 @@ import (
 // their records are written, too.
 func TestStalledDisk(t *testing.T) {
 	for _, op := range []string{"write", "sync"} {
-		n := written(t, 11)
+		n := populatedNode(t, 11)
 		await(t, "the log to be safe", func() bool { return n.Log.Committed() == n.Log.Last() })
-		stalled, goOn, worked := make(chan struct{}), make(chan struct{}), make(chan struct{})
+		stalled, resume, worked := make(chan struct{}), make(chan struct{}), make(chan struct{})
 		stall := sync.OnceFunc(func() { close(stalled) })
 		n.fs.SetFail(func(o, _ string) error {
 			if o == op {
 				stall()
-				<-goOn
+				<-resume
 			}
 			return nil
 		})
@@ -41,7 +41,7 @@ func TestStalledDisk(t *testing.T) {
 				return false
 			}
 		})
-		close(goOn)
+		close(resume)
 		n.Log.Flush()
 		await(t, "the log to be safe again", func() bool { return n.Log.Committed() == n.Log.Last() })
 		if err := n.store.Close(); err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // The commit of a large saga is a short record, and much to do: not for an event loop.
-func TestLargeCommitIsNotCarriedOutAtOnce(t *testing.T) {
+func TestLargeCommitIsNotAppliedInline(t *testing.T) {
 	for _, size := range []int{maxInlineCommitBytes, maxInlineCommitBytes + 1} {
 		r, id := New(nil, true), changelog.Saga{ID: 1, Attempt: 1}
 		prepared := changelog.AppendSaga(nil, changelog.Prepared, id, nil, []changelog.Part{{Epoch: 1, Operations: make([]byte, size)}})

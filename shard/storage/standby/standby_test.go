@@ -21,19 +21,19 @@ import (
 var seeds = flag.Uint64("seeds", 12, "how many histories TestStandby tries")
 
 // link carries frames to a standby at once.
-type link struct {
+type directLink struct {
 	t  *testing.T
 	to *standby.Standby
 }
 
-func (l *link) Send(frame []byte) error {
+func (l *directLink) Send(frame []byte) error {
 	if done, err := l.to.TryApplyInline(frame); done || err != nil {
 		return err
 	}
 	return l.to.Apply(slices.Clone(frame))
 }
 
-func (l *link) Enqueue(frame []byte) {
+func (l *directLink) Enqueue(frame []byte) {
 	if err := l.Send(frame); err != nil {
 		l.t.Error(err)
 	}
@@ -42,9 +42,9 @@ func (l *link) Enqueue(frame []byte) {
 // move makes a shard go to another node and come back, while others work.
 func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
 	t.Helper()
-	there := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Closed = true })
-	here := n.Clients[i].Engine
-	for k, pair := range [][2]*engine.Engine{{here, there.Engine}, {there.Engine, here}} {
+	remote := enginetest.New(t, shard.Commands(), func(o *engine.Options) { o.Closed = true })
+	localEngine := n.Clients[i].Engine
+	for k, pair := range [][2]*engine.Engine{{localEngine, remote.Engine}, {remote.Engine, localEngine}} {
 		from, to, number := pair[0], pair[1], number+uint64(k)
 		n.DecideAll(true)
 		from.BeginExport(number)
@@ -63,7 +63,7 @@ func move(t *testing.T, n *nodetest.Node, i int, number, epoch uint64) {
 		}
 		from.Close()
 		from.EndExport(false)
-		if err := to.EndImport(there.Now); err != nil {
+		if err := to.EndImport(remote.Now); err != nil {
 			t.Fatal(err)
 		}
 		to.Open(epoch + uint64(k))
@@ -86,7 +86,7 @@ func TestStandby(t *testing.T) {
 		work(2000)
 		n.DecideAll(true) // what was prepared before would have to end first, as nothing here ends it while Fill waits
 		s := standby.New(shard.Makers(), nil)
-		l := &link{t, s}
+		l := &directLink{t, s}
 		reader := log.AddReader(func(r *changelog.Reader, records []byte, end uint64) {
 			l.Enqueue(append(standby.AppendRecordsHeader(nil, end), records...))
 			r.Commit(end)
